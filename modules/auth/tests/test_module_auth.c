@@ -65,7 +65,7 @@ static void expect_writers(struct hm_module_ctx *ctx, const char *expected)
     assert_string_equal(got, expected);
 }
 
-TEST(roles_may_write)
+TEST(only_permitted_roles_may_write)
 {
     struct hm_module_ctx ctx;
     struct hm_buf error = {0};
@@ -95,7 +95,7 @@ TEST(roles_may_write)
     fixture_fini(&ctx);
 }
 
-TEST(the_rest_passes)
+TEST(other_requests_pass_through)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, &hm_auth_module);
@@ -112,7 +112,7 @@ TEST(the_rest_passes)
     fixture_fini(&ctx);
 }
 
-TEST(every_request_is_a_line)
+TEST(every_request_is_logged_in_one_line)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, &hm_log_module);
@@ -133,7 +133,7 @@ TEST(every_request_is_a_line)
     fixture_fini(&ctx);
 }
 
-TEST(voters_are_odd)
+TEST(the_number_of_voters_must_be_odd)
 {
     struct hm_module_ctx ctx;
     struct hm_buf error = {0};

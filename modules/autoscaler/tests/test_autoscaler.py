@@ -63,7 +63,7 @@ def hosts(node):
 
 
 @pytest.mark.timed
-def test_least():
+def test_a_pool_is_kept_at_its_minimum_size():
     with Pool(4, "min: 2") as pool:
         c1 = pool.supervise("c1", pool.ports[0], "control: {bootstrap: true}\n")
         until("c1 is ready", c1.is_healthy)
@@ -93,7 +93,7 @@ def test_least():
 # The load must be high, then low, for a minute.
 @pytest.mark.full
 @pytest.mark.slow
-def test_load():
+def test_a_pool_scales_with_the_load():
     with Pool(2, "min: 1, max: 2, load: 70", "host, vip") as pool:
         (pool.dir / "load-1").write_text("90")
         (pool.dir / "load-2").write_text("40")

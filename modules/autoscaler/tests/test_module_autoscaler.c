@@ -302,7 +302,7 @@ TEST(test_a_host_outside_the_pools_is_read_only_after_a_change)
     fixture_fini(&ctx);
 }
 
-TEST(test_least)
+TEST(test_a_pool_is_kept_at_its_minimum_size)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, 2);
@@ -336,7 +336,7 @@ TEST(test_least)
 }
 
 /* As after a restore, the existing machines have numbers that belong to later orders. */
-TEST(test_numbers_of_living_hosts)
+TEST(test_numbers_of_running_hosts_are_not_reused)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, 4);
@@ -360,7 +360,7 @@ TEST(test_no_name_has_a_negative_number)
 }
 
 /* When many hosts time out together, as in a network failure, no machine is started. */
-TEST(test_removal_brake)
+TEST(test_no_machine_is_started_while_the_removal_brake_holds)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, 2);
@@ -373,7 +373,7 @@ TEST(test_removal_brake)
     fixture_fini(&ctx);
 }
 
-TEST(test_failed_orders)
+TEST(test_failed_orders_are_retried_with_backoff)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, 1);
@@ -405,7 +405,7 @@ TEST(test_failed_orders)
 }
 
 /* A machine that was started dies before it joins. */
-TEST(test_a_machine_never_joins)
+TEST(test_a_machine_that_never_joins_is_replaced)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, 2);
@@ -422,7 +422,7 @@ TEST(test_a_machine_never_joins)
 
 /* A new machine dies before it joins, and no host is left. The first retry comes quickly, and
  * later retries back off, because the provider may be slow. */
-TEST(test_no_host_is_left)
+TEST(test_an_empty_pool_retries_quickly_and_then_backs_off)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, 2);
@@ -442,7 +442,7 @@ TEST(test_no_host_is_left)
     fixture_fini(&ctx);
 }
 
-TEST(test_load)
+TEST(test_a_pool_scales_with_the_load)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, 2);
@@ -475,7 +475,7 @@ TEST(test_load)
 
 /* The least loaded host is kept, because no other host runs the database. A failed stop does not
  * delay a start. */
-TEST(test_failed_stops)
+TEST(test_a_failed_stop_does_not_delay_a_start)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, 3);
@@ -519,7 +519,7 @@ TEST(test_only_a_host_is_stopped)
 }
 
 /* Malformed order records are harmless. */
-TEST(test_malformed_orders)
+TEST(test_malformed_orders_are_harmless)
 {
     static const char *const rows[] = {
         " ",        "7 1 1 0",          "7 1 1 0 63000000000000000000000000000000",
@@ -533,7 +533,7 @@ TEST(test_malformed_orders)
     }
 }
 
-TEST(test_other_autoscaler)
+TEST(test_the_order_of_a_removed_autoscaler_is_taken_over)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, 1);
@@ -545,7 +545,7 @@ TEST(test_other_autoscaler)
     fixture_fini(&ctx);
 }
 
-TEST(test_pools_that_do_nothing)
+TEST(test_invalid_pool_limits_are_rejected)
 {
     for (int i = 0; i < 2; i++) {
         struct hm_module_ctx ctx;

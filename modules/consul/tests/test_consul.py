@@ -46,7 +46,7 @@ def test_registration_keeps_the_virtual_hosts_of_the_replaced_instance():
         until("the instance is removed", lambda: not node.json("services"))
 
 
-def test_tls_server_name():
+def test_a_check_sends_its_tls_server_name():
     with Cluster() as cluster:
         node, api = start(cluster, tokens=True)
         port = serve_tls(cluster.dir)
@@ -65,7 +65,7 @@ def test_tls_server_name():
         until("the server rejects the name in the URL", lambda: "TLS: " in node.json("services", "implicit")[0]["reason"])
 
 
-def test_own_name_in_a_cluster_zone():
+def test_cluster_names_of_the_node_count_as_local_addresses():
     """The node's DNS names count as this machine, in Address and as the target of a check."""
     with Cluster() as cluster:
         zones = "[{name: corp.internal}, {name: consul, compat: consul}]"
@@ -93,7 +93,7 @@ def test_own_name_in_a_cluster_zone():
         until("the name is accepted after a restart", lambda: register(Address="a.host.corp.internal") == 200)
 
 
-def test_reads():
+def test_read_endpoints_return_consul_responses():
     with Cluster() as cluster:
         node, api = start(cluster)
         assert api.get("/v1/catalog/services") == {} and api.get("/v1/health/service/web") == []
@@ -138,7 +138,7 @@ def test_reads():
         assert api.get("/v1/status/leader") == f"127.0.0.1:{node.port}"
 
 
-def test_unsupported_routes():
+def test_unsupported_routes_return_501():
     with Cluster() as cluster:
         _, api = start(cluster)
         for method, path in (("GET", "/v1"), ("GET", "/v1?pretty"), ("GET", "/v1/"), ("PUT", "/v1/acl/token"), ("GET", "/v1/connect/ca/roots")):
@@ -173,7 +173,7 @@ def is_answered(client):
         client.settimeout(20)
 
 
-def test_blocking():
+def test_blocking_queries_return_on_a_change():
     """An answer comes when there is another one, and its index never falls."""
     with Cluster() as cluster:
         node, api = start(cluster)
@@ -204,7 +204,7 @@ def test_blocking():
         assert index_of(api, "/v1/health/service/web")[0] > later
 
 
-def test_index_without_clock():
+def test_the_index_does_not_depend_on_the_clock():
     """The index does not fall with the clock, and one that this node never gave is answered at once."""
     with Cluster() as cluster:
         node, api = start(cluster)
@@ -227,7 +227,7 @@ def test_index_without_clock():
             until("one of before a restore is answered, too", lambda: is_answered(client), 5)
 
 
-def test_many_wait():
+def test_many_blocking_queries_do_not_delay_other_requests():
     """1,000 wait, and others are answered as if they were not there; then each has its answer."""
     with Cluster() as cluster:
         node, api = start(cluster)
@@ -250,7 +250,7 @@ def put(api, path, body=None, status=200):
     return report
 
 
-def test_registration():
+def test_services_are_registered_and_deregistered():
     with Cluster() as cluster:
         node, api = start(cluster, tokens=True)
 
@@ -276,7 +276,7 @@ def test_registration():
         assert web() == []
 
 
-def test_addresses():
+def test_a_service_can_have_its_own_address():
     """A service that is reached elsewhere, as a container is, has its own address, by which two of them differ."""
     with Cluster() as cluster:
         _, api = start(cluster, tokens=True)
@@ -300,7 +300,7 @@ def test_addresses():
         assert sorted(address for address, _ in seen().values()) == ["198.51.100.2", "198.51.100.9"], seen()
 
 
-def test_checks():
+def test_a_service_is_served_only_while_all_its_checks_pass():
     """A service is served while all of its checks pass, and listed with what they found in any case."""
     with Cluster() as cluster:
         node, api = start(cluster, tokens=True)
@@ -386,7 +386,7 @@ def test_checks():
         until("it ends", lambda: api.get("/v1/health/service/web") == [])
 
 
-def test_bad_registrations():
+def test_invalid_registrations_are_rejected():
     with Cluster() as cluster:
         _, api = start(cluster, tokens=True)
         for body, status, sentence in (
@@ -423,7 +423,7 @@ def test_bad_registrations():
         assert [service["Port"] for service in api.get("/v1/agent/services").values()] == [80]
 
 
-def test_tokens():
+def test_tokens_limit_registrations_to_their_scope():
     with Cluster() as cluster:
         node, api = start(cluster, tokens=True)
         stranger = Api(api.port)
@@ -611,7 +611,7 @@ assert client.kv.get("", recurse=True, keys=True)[1] == ["leader", "x/y"] and cl
 """
 
 
-def test_python3_consul():
+def test_the_python3_consul_client_works():
     with Cluster() as cluster:
         _, api = start(cluster, tokens=True)
         done = subprocess.run([DEBIAN_PYTHON, "-c", PYTHON, str(api.port), ADMIN], capture_output=True, text=True, check=False)
@@ -659,7 +659,7 @@ def set_key(api, path, value=b""):
     return response
 
 
-def test_keys():
+def test_keys_can_be_stored_listed_and_deleted():
     with Cluster() as cluster:
         _, api = start(cluster, tokens=True)
         for key in ("app/a", "app/b/1", "app/b/2", "apple/", "über"):
@@ -708,7 +708,7 @@ def test_keys():
         assert api.send("DELETE", "/v1/kv/many/?recurse")[2] is True and api.refusal("GET", "/v1/kv/many/?keys")[0] == 404
 
 
-def test_transactions():
+def test_transactions_are_atomic():
     """All operations or none, each on the newest state."""
     with Cluster() as cluster:
         _, api = start(cluster, tokens=True)
@@ -758,7 +758,7 @@ def test_transactions():
         assert api.get("/v1/kv/sum?raw") == "40" and len(api.get("/v1/kv/sum/?keys")) == 40
 
 
-def test_scope_leaves_room():
+def test_a_scoped_token_cannot_exhaust_keys_or_sessions():
     """Who may change some keys alone cannot take the room of others, nor their sessions."""
     with Cluster() as cluster:
         _, api = start(cluster, tokens=True)
@@ -774,7 +774,7 @@ def test_scope_leaves_room():
         assert session(api)
 
 
-def test_locks():
+def test_locks_end_with_their_session_and_survive_a_leader_change():
     """A lock ends with its session's time, with the machine of its node, and not with the leader."""
     with Cluster() as cluster:
         file = cluster.dir / "tokens"
@@ -826,7 +826,7 @@ def test_locks():
 @pytest.mark.full
 @pytest.mark.plain
 @pytest.mark.needs("npm")  # which fetches consul
-def test_npm_client():
+def test_the_npm_consul_client_works():
     """In the full tests: it fetches npm's client."""
     with Cluster() as cluster:
         _, api = start(cluster, tokens=True)
@@ -838,7 +838,7 @@ def test_npm_client():
         assert done.returncode == 0, done.stderr
 
 
-def test_dns_names():
+def test_consul_dns_names_appear_once_all_servers_enable_them():
     """As soon as all servers of the zone say so, and not before: they give the same answers."""
     def section(server, compat):
         return f"dns: {{listen: ['127.0.0.1:{server[1]}'], zones: [{{name: consul{compat}}}]}}\n"
@@ -878,7 +878,7 @@ def test_dns_names():
         until("the serials agree", lambda: serial(servers[0], "consul") == serial(second, "consul"))
 
 
-def test_dns_names_stay():
+def test_ns_records_cannot_hide_consul_dns_names():
     """NS records cannot take the names of all services or nodes away."""
     with Cluster() as cluster:
         own, port = free_ports(2)

@@ -9,7 +9,7 @@ from cluster import Cluster, until
 from consul_node import start
 
 
-def test_grpc_check():
+def test_a_grpc_check_can_be_registered():
     with Cluster() as cluster, grpc_peers.Server() as server:
         _, api = start(cluster, tokens=True)
 
@@ -30,7 +30,7 @@ def test_grpc_check():
         until("the check fails", lambda: read_check() == ("grpc", "critical", "gRPC health status NOT_SERVING", []))
 
 
-def test_checks_with_tls():
+def test_checks_with_tls_can_be_registered():
     with Cluster() as cluster, grpc_peers.Server() as cleartext:
         _, api = start(cluster, tokens=True)
         certificate = cluster.dir / "tls.pem"
@@ -46,7 +46,7 @@ def test_checks_with_tls():
 
 
 @pytest.mark.namespaces("mount")
-def test_name_in_hosts_file(tmp_path):
+def test_a_name_in_the_hosts_file_counts_as_local(tmp_path):
     (tmp_path / "hosts").write_text("127.0.0.1 localhost app.example.org # old.example.org\n198.51.100.7 other.example.org\n")
     subprocess.run(["mount", "--bind", tmp_path / "hosts", "/etc/hosts"], check=True)
     with Cluster() as cluster:

@@ -35,7 +35,7 @@ TEST(test_a_key_or_an_id_is_one_segment)
 
 /* ---- blocking queries ---- */
 
-TEST(test_blocking)
+TEST(test_blocking_query_parameters_are_parsed)
 {
     static const struct {
         const char *before, *after;
@@ -64,7 +64,7 @@ TEST(test_blocking)
 
 /* A service's index rises when that service or everything changes. The index of lists rises with
  * every change. */
-TEST(test_indexes)
+TEST(test_indexes_rise_with_the_relevant_changes)
 {
     struct hm_consul_indexes *indexes = hm_alloc(1, sizeof *indexes);
     struct hm_name web = hm_name_of("web");

@@ -131,7 +131,7 @@ TEST(a_container_with_a_removed_tag_is_not_announced)
 
 /* The previous container is gone, so rejecting all sites would also take its allowed sites
  * offline. */
-TEST(a_site_that_is_not_allowed_costs_a_container_no_other_one)
+TEST(a_refused_site_does_not_affect_the_other_sites_of_a_container)
 {
     struct hm_module_ctx ctx;
     struct hm_label checks[2];
@@ -165,7 +165,7 @@ TEST(a_site_that_is_not_allowed_costs_a_container_no_other_one)
 }
 
 /* The reader resends its list periodically. Only the rejected entries are retried then. */
-TEST(a_container_has_its_service_when_the_configuration_leaves_it)
+TEST(a_container_gets_a_service_that_the_configuration_releases)
 {
     struct hm_module_ctx ctx;
     struct hm_label checks[3];

@@ -197,7 +197,7 @@ def check_engine(name):
 
 
 @pytest.mark.slow
-def test_docker():
+def test_docker_containers_are_announced():
     check_engine("docker")
 
 
@@ -236,5 +236,5 @@ def test_podman_containers_resolve_cluster_names():
             check_name_resolution("podman", "corp_default", [])
 
 
-def test_podman():
+def test_podman_containers_are_announced():
     check_engine("podman")

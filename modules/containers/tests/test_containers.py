@@ -26,7 +26,7 @@ def machine():
             yield cluster, node, engine
 
 
-def test_site_settings_and_udp():
+def test_labels_configure_site_settings_and_udp():
     ports = free_ports(3)
     with machine() as (_, node, engine):
         engine.run("shop-1", ports[0], {"hivemind": "shop --vhost shop.corp.internal --sticky=srv,path=/a --backend-https"})
@@ -41,7 +41,7 @@ def test_site_settings_and_udp():
         until("the UDP port is served", lambda: services(node, "sip") == {ports[2]: "served"})
 
 
-def test_labels():
+def test_labels_define_the_services_of_a_container():
     ports = free_ports(12)
     with machine() as (cluster, node, engine):
         engine.run("shop-1", ports[0], {"hivemind": "shop --vhost shop.corp.internal --tag blue --weight 2"})
@@ -123,7 +123,7 @@ def test_labels():
         assert facts["failing container long-1"].startswith("--tag * xxx"), facts
 
 
-def test_networks_of_their_own():
+def test_containers_on_macvlan_use_their_own_addresses():
     """Containers in a macvlan network have the same port on one machine, at different addresses."""
     port = free_ports(1)[0]
     with machine() as (_, node, engine):
@@ -161,7 +161,7 @@ def test_networks_of_their_own():
         assert node.cli("withdraw", "shop").returncode == 0  # as its engine may be gone
 
 
-def test_a_refusal_ends():
+def test_a_refused_container_is_announced_once_the_configuration_allows_it():
     """What the configuration kept from a container is its own as soon as that allows it."""
     port = free_ports(1)[0]
     with machine() as (_, node, engine):
@@ -179,7 +179,7 @@ def test_a_refusal_ends():
         assert "install nginx and" in result.stderr, result
 
 
-def test_a_check_has_a_port_of_the_container():
+def test_a_check_can_use_another_port_of_the_container():
     """As Patroni's does. A paused container fails, so that it keeps no sessions."""
     port, inner, published = free_ports(3)
     with machine() as (_, node, engine), socket.create_server(("0.0.0.0", published)):
@@ -205,7 +205,7 @@ def test_a_grpc_check_uses_the_published_port():
         until("the check fails", lambda: "NOT_SERVING" in node.json("services", "shop")[0]["reason"])
 
 
-def test_health_and_end():
+def test_services_follow_container_health_and_shutdown():
     ports = free_ports(3)
     with machine() as (_, node, engine):
         engine.run("shop-1", ports[0], {"hivemind": "shop"}, Health={"Status": "starting"})
@@ -263,7 +263,7 @@ def test_health_and_end():
         until("the new one is drained", lambda: services(node, "app") == {ports[1]: "served", ports[2]: "draining"})
 
 
-def test_fault_scenarios():
+def test_services_survive_crashes_of_the_engine_reader_and_node():
     """The engine, the reader and the node are killed; what runs stays served, and what dies is left out."""
     ports = free_ports(4)
     with machine() as (cluster, node, engine):
@@ -309,7 +309,7 @@ def test_fault_scenarios():
 
 
 @pytest.mark.large
-def test_bad_answers():
+def test_an_invalid_engine_response_affects_only_one_container():
     """Each costs one container alone, and is told."""
     ports = free_ports(4)
     deadline_s = 60  # with sanitizers on a busy machine, each list of 9 MB takes about ten seconds
@@ -340,7 +340,7 @@ def test_bad_answers():
 
 
 @pytest.mark.needs("root", "mounts")
-def test_owner_of_the_network_restarts():
+def test_a_container_follows_a_restart_of_its_network_owner():
     port, = free_ports(1)
     with machine() as (_, node, engine):
         owner = engine.run("vpn", port, {})
@@ -355,7 +355,7 @@ def test_owner_of_the_network_restarts():
             until("the instance fails", lambda: services(node).get(port, "served") != "served")
 
 
-def test_no_answer_about_one():
+def test_a_container_keeps_its_service_if_its_inspection_fails():
     """It keeps its service, and the others are announced, also when the reader begins anew."""
     ports = free_ports(2)
     with machine() as (cluster, node, engine):
@@ -373,7 +373,7 @@ def test_no_answer_about_one():
 
 
 @pytest.mark.large
-def test_many_at_once():
+def test_many_containers_are_announced_in_few_batches():
     with machine() as (_, node, engine):
         ports = free_ports(60)
         for i, port in enumerate(ports):
@@ -395,7 +395,7 @@ def test_many_at_once():
 
 
 @pytest.mark.needs("ptrace")  # every command hides its memory, and with it how often it reads
-def test_many_open_ports():
+def test_an_event_does_not_rescan_every_open_port():
     """An event has not all ports looked at, and one that closes is noticed all the same."""
     with Cluster() as cluster:
         node = cluster.add("web-1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n").start()

@@ -32,7 +32,7 @@ def offers(dc, challenges=(), gips=()):
 
 @pytest.mark.large
 @pytest.mark.timed
-def test_many_gips_and_long_offers():
+def test_many_gips_and_long_offers_do_not_stall_the_node():
     """A search of each offer for each GIP took seconds, again and again, and with it the quorum."""
     with Secure() as cluster:
         node, attacker, others = found_dc(cluster), admit_attacker(cluster, "dc"), [f"n{i}" for i in range(49)]
@@ -66,7 +66,7 @@ def test_a_plan_is_rewritten_while_a_dc_is_silent():
         assert node.cli("dc list").returncode == 0
 
 
-def test_what_the_federation_key_can_leave():
+def test_the_federation_key_grants_only_limited_writes():
     with Secure() as cluster, Secure() as elsewhere:
         node = found_dc(cluster)
         node.stop()
@@ -108,7 +108,7 @@ def test_another_federation_key_is_named():
         assert "different federation key" in until("it is silent", lambda: node.facts().get("failing dc x"))
 
 
-def test_proofs_of_an_nginx_leave_room_for_gips():
+def test_acme_challenges_leave_room_for_gips():
     with Secure() as cluster, Secure() as elsewhere:
         one = found_dc(cluster)
         other = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")

@@ -6,7 +6,7 @@
 
 /* An oversized request is rejected, because a job would keep a copy. Another data center cannot run
  * commands. */
-TEST(test_questions_of_another_dc)
+TEST(test_oversized_requests_and_commands_of_another_dc_are_rejected)
 {
     struct cluster cluster = {0};
     struct hm_module module = hm_dc_module;

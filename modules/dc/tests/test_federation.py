@@ -19,7 +19,7 @@ from secure import voters
 pytestmark = [pytest.mark.slow, pytest.mark.namespaces("net")]
 
 
-def test_list():
+def test_list_changes_need_the_approval_of_every_dc():
     """The list changes by the yes of all, and without it nothing changes."""
     with three() as (ber, sto, dc1):
         for dc in (ber, sto, dc1):
@@ -91,7 +91,7 @@ def test_list():
         until("sto has the list", lambda: len(sto.rows()) == 3)
 
 
-def test_both_have_moved():
+def test_two_dcs_reconnect_after_both_have_moved():
     """At the same time, so that neither can tell the other."""
     with three(1) as (ber, sto, _other):
         until("ber has its state", lambda: "dc-0" in ber.rows())
@@ -110,7 +110,7 @@ def test_both_have_moved():
         until("both answer", lambda: ber.rows().get("sto") == sto.rows().get("ber") == "member")
 
 
-def test_a_node_that_is_cut_off_stands_for_no_dc():
+def test_a_partitioned_node_does_not_represent_its_dc():
     """It still reaches the other DC. By its old members it is the one that decides, and it is asked first."""
     text = "dns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\nservices: [{name: web, port: 80}]\n"
     with three(3, [text] * 2, roles="control, dc, dns, host") as (ber, sto):
@@ -199,7 +199,7 @@ def test_a_site_fails_over_although_its_service_is_healthy():
         expect_answer(ber)
 
 
-def test_a_revoked_node_does_not_speak_for_its_dc():
+def test_a_revoked_node_does_not_represent_its_dc():
     with three(3, ["", ""]) as (ber, sto):
         until("all vote", lambda: len(voters(ber.node())) == 3)
         until("sto is added", lambda: "list version 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
@@ -216,7 +216,7 @@ def test_a_revoked_node_does_not_speak_for_its_dc():
         until("ber is silent", stays_silent)
 
 
-def test_silence_is_seen_after_many_other_names():
+def test_an_unresponsive_dc_is_detected_after_many_other_names():
     with three(1) as (ber, sto, osl):
         for number in range(100):
             until("it fails", lambda n=number: "does not respond" in ber.dc("add", f"x{n},{sto.namespaces[0].address},1", "--as", "ber").stderr)
@@ -226,7 +226,7 @@ def test_silence_is_seen_after_many_other_names():
         until("it is silent", lambda: "unreachable" in ber.rows()["sto"])
 
 
-def test_decision_without_quorum():
+def test_a_change_that_loses_its_quorum_reports_its_true_outcome():
     """All have agreed to a change, but the cluster that asked them cannot commit it in time."""
     with three() as (ber, sto, dc1), concurrent.futures.ThreadPoolExecutor() as pool:
         until("all three vote", lambda: ber.node().facts().get("control.voters") == "3", 30)
@@ -299,7 +299,7 @@ def test_states_block_address_changes():
 
 
 @pytest.mark.large
-def test_answers():
+def test_a_name_fails_over_to_another_dc_while_its_service_is_unhealthy():
     """A name leads to another data centre while its service is not healthy in this one."""
     with contextlib.ExitStack() as stack:
         command = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory())) / "move-ip"

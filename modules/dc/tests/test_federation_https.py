@@ -37,7 +37,7 @@ exit 2
 """
 
 
-def test_certificates():
+def test_every_dc_answers_the_acme_challenges_of_the_others():
     """An authority may ask any data centre: each answers for the orders of the others, as long as they run."""
     text = "dns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\nservices: [{name: web, port: 80, vhosts: [shop.example]}]\n"
     with contextlib.ExitStack() as stack:

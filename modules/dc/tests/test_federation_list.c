@@ -6,7 +6,7 @@
 
 /* Of two lists with the same number, one may be forged. A forged list must not affect the
  * entries of other DCs. */
-TEST(test_a_forged_list_is_longer)
+TEST(test_a_forged_list_does_not_affect_other_entries)
 {
     struct hm_dc_site sites[3] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
     struct hm_dc_site forged[3] = {{.name = hm_name_of("x")}, {.name = hm_name_of("y")}};
@@ -44,7 +44,7 @@ TEST(test_a_forged_list_is_longer)
 
 /* Two DCs have declared each other lost. When one DC leaves in order to rejoin, it accepts the
  * other DC's list, regardless of the list's number. */
-TEST(test_two_find_together_again)
+TEST(test_two_dcs_that_declared_each_other_lost_can_reunite)
 {
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
     struct hm_dc_list left = {.federation = 7, .number = 1003, .by = sites[1].name};
@@ -67,7 +67,7 @@ TEST(test_two_find_together_again)
 
 /* Two DCs have declared each other lost. One requests to add the other, which refuses,
  * regardless of whose list has the higher number. Only a DC in this DC's own list can remove it. */
-TEST(test_a_refusal_removes_nobody)
+TEST(test_a_refusal_removes_no_dc)
 {
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
     struct hm_dc_record own = {.name = sites[1].name,
@@ -89,7 +89,7 @@ TEST(test_a_refusal_removes_nobody)
 }
 
 /* After a withdrawn invitation, the DC keeps its name, and later lists do not bring it back. */
-TEST(test_an_invitation_is_withdrawn)
+TEST(test_a_withdrawn_invitation_stays_withdrawn)
 {
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
     struct hm_dc_list left = {.federation = 7, .number = HM_DC_NO_LIST, .by = sites[1].name};
@@ -111,7 +111,7 @@ TEST(test_an_invitation_is_withdrawn)
 }
 
 /* A DC that is listed twice counts once when checking that the remaining DCs are a majority. */
-TEST(test_twice_is_not_two)
+TEST(test_a_dc_that_is_listed_twice_counts_once)
 {
     struct hm_dc_site sites[4] = {{.name = hm_name_of("a")},
                                   {.name = hm_name_of("b")},
@@ -137,7 +137,7 @@ TEST(test_twice_is_not_two)
 
 /* Messages may be delayed or duplicated. A DC's earlier request must not undo its current
  * request. */
-TEST(test_an_older_change_counts_no_more)
+TEST(test_an_older_request_does_not_undo_a_newer_request)
 {
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
     struct hm_dc_record own = {
@@ -196,7 +196,7 @@ TEST(test_a_leaving_dc_notifies_others)
 }
 
 /* A DC that left without the others' approval rejoins only when one of them invites it. */
-TEST(test_lists_do_not_bring_back)
+TEST(test_a_dc_that_left_rejoins_only_by_invitation)
 {
     struct hm_dc_site sites[3] = {
         {.name = hm_name_of("a")}, {.name = hm_name_of("b")}, {.name = hm_name_of("c")}};

@@ -76,7 +76,7 @@ def test_no_data_center_responds_for_another():
 
 @pytest.mark.full
 @pytest.mark.plain
-def test_federation_with_the_previous_release():
+def test_federation_works_with_the_previous_release():
     """Each release invites the other, approves a change by the other, and stores the other's offers."""
     old_program = previous_release.build() / "bin" / "hivemind"
     with contextlib.ExitStack() as stack:

@@ -23,7 +23,7 @@ def find(node, check):
     return next((finding for finding in findings if finding["check"] == check), None)
 
 
-def test_descriptors_near_the_limit():
+def test_doctor_warns_of_descriptors_near_the_limit():
     hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     if hard_limit < 4 * DESCRIPTORS:
         pytest.skip("the limit on open files is too low")
@@ -56,7 +56,7 @@ class LimitRewriter(socketserver.BaseRequestHandler):
                 (node if source is self.request else self.request).sendall(data)
 
 
-def test_streams_near_the_limit():
+def test_doctor_warns_of_streams_near_the_limit():
     ports = free_ports(2)
     with Cluster() as cluster, socketserver.ThreadingUnixStreamServer(str(cluster.dir / "relay"), LimitRewriter) as relay:
         node = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n").start()

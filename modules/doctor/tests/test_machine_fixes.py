@@ -21,7 +21,7 @@ def find_fix(node, check, path=requirements.PATH):
 
 
 @pytest.mark.needs("nft")
-def test_firewall_rule_in_another_chain():
+def test_doctor_finds_a_firewall_rule_in_another_chain():
     """Outgoing packets can reach a regular chain through a jump, but never the base chain of another hook."""
     own, peer = free_ports(2)
     subprocess.run([shutil.which("nft", path=requirements.PATH), "-f", "-"], text=True, check=True, input=f"""
@@ -41,7 +41,7 @@ def test_firewall_rule_in_another_chain():
         assert f"nft insert rule inet blocking outgoing tcp dport {peer} accept" in fix and "harmless" not in fix, fix
 
 
-def test_wrong_clock_without_a_time_service():
+def test_doctor_suggests_a_time_service_for_a_wrong_clock():
     ports = free_ports(2)
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         for program in "chronyc", "/lib/systemd/systemd-timesyncd", "apt-get", "dpkg":
@@ -59,7 +59,7 @@ def test_wrong_clock_without_a_time_service():
         assert fix.startswith("dnf install -y chrony && systemctl enable --now chronyd && chronyc makestep"), fix
 
 
-def test_machine_without_an_address():
+def test_doctor_reports_a_machine_without_an_address():
     with Cluster() as cluster:
         node = cluster.add("h1", 9610, "host", "join: [10.9.0.1]\n")
         node.file.write_text(node.text.replace("advertise: 127.0.0.1:9610\n", ""))

@@ -59,7 +59,7 @@ def test_check_commands_combine_with_other_checks():
             expect_report(node, f"undrain {name}", "NOT_READY", "status")
 
 
-def test_wait_healthy():
+def test_wait_healthy_fails_until_the_check_passes():
     with single_node() as node:
         port, = free_ports(1)
         assert node.cli("announce web 80 --wait-healthy=soon").returncode == 2
@@ -79,7 +79,7 @@ def test_wait_healthy():
                 expect_report(node, "undrain --wait-healthy", "OK")
 
 
-def test_earlier_pass_does_not_count():
+def test_wait_healthy_ignores_an_earlier_pass():
     """A deployment restarts the application, and repeats the command before the next regular check."""
     with single_node() as node:
         for service, command in ("web", "announce web {port} --tag {tag}"), ("api", "undrain api"):
@@ -91,7 +91,7 @@ def test_earlier_pass_does_not_count():
             expect_report(node, command.format(port=port, tag=tag), "NOT_READY", "refused")
 
 
-def test_wait_healthy_with_a_check_of_another_port():
+def test_wait_healthy_needs_the_service_port_although_the_check_uses_another():
     with single_node() as node:
         port, = free_ports(1)
         announce = f"announce web {port} --check tcp:{serve_plain()} --wait-healthy"
@@ -100,7 +100,7 @@ def test_wait_healthy_with_a_check_of_another_port():
             expect_report(node, announce, "OK")
 
 
-def test_wait_healthy_without_nginx():
+def test_wait_healthy_fails_for_a_site_without_nginx():
     with single_node() as node:
         announce = f"announce web {serve_plain()} --vhost {NAME}"
         expect_report(node, announce, "OK")
@@ -138,7 +138,7 @@ def test_a_replacement_needs_force_to_take_the_last_instance_from_a_declared_sit
         expect_report(node, "announce api 8082 --vhost api.example --force", "OK")
 
 
-def test_dropped_settings():
+def test_a_replacement_reports_the_settings_that_it_drops():
     with single_node() as node:
         def dropped_by(options):
             done = node.cli("announce", "shop", 8080, *shlex.split(options), "--format", "json")
@@ -157,7 +157,7 @@ def test_dropped_settings():
         assert dropped_by("--udp") == "" and dropped_by("") == "--udp"
 
 
-def test_ttl_dropped_by_a_check_command():
+def test_a_check_command_reports_the_dropped_ttl():
     """Takes the steps of `announce --check COMMAND`, which requires systemd."""
     with single_node() as node:
         assert node.cli("announce", "shop", 8080, "--ttl", "600s").returncode == 0
@@ -168,7 +168,7 @@ def test_ttl_dropped_by_a_check_command():
         assert "--ttl" not in node.cli("announce", "shop", 8080).stderr
 
 
-def test_host_with_the_token_of_another_role():
+def test_status_does_not_report_a_role_as_waiting_with_another_token():
     """The services of such a node are served, so its status must not claim that the role is waiting."""
     with Cluster() as cluster:
         ports = free_ports(2)

@@ -23,7 +23,7 @@ static enum hm_http_progress read_bytes(struct hm_bytes bytes, uint16_t *status)
     return progress;
 }
 
-TEST(answers)
+TEST(http_responses_are_parsed)
 {
     static const struct {
         const char *text;
@@ -66,7 +66,7 @@ TEST(answers)
 }
 
 /* An endless header is rejected, even if it consists of interim (1xx) responses. */
-TEST(a_header_has_an_end)
+TEST(an_endless_header_is_rejected)
 {
     static const char *const pieces[] = {"X-Header: and on\r\n", "HTTP/1.1 100 Continue\r\n\r\n"};
     for (size_t i = 0; i < 2; i++) {

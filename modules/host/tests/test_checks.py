@@ -30,7 +30,7 @@ def instance(node, service):
     return report[0] if report else {"served": False, "reason": ""}
 
 
-def test_https():
+def test_an_https_check_sends_the_server_name():
     with Cluster() as cluster:
         port = serve_tls(cluster.dir)
         check = "check: {https: /health, interval: 200ms}"
@@ -43,7 +43,7 @@ def test_https():
         until("no TLS there", lambda: "TLS: " in instance(control, "plain")["reason"])
 
 
-def test_response_bodies():
+def test_an_http_check_handles_every_kind_of_response_body():
     responses = {"complete": "200 OK\r\ncontent-length: 2\r\n\r\nok", "hanging": "200 OK\r\nContent-Length: 3\r\n\r\nok",
                  "large": "200 OK\r\nContent-Length: 262144\r\n\r\n", "empty": "204 No Content\r\nContent-Length: 3\r\n\r\n",
                  "chunked": "200 OK\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n", "stream": "200 OK\r\n\r\n"}
@@ -66,7 +66,7 @@ def test_response_bodies():
         until("only the stream is still being read", lambda: closed == responses.keys() - {"stream"})
 
 
-def test_grpc():
+def test_a_grpc_check_follows_the_health_service():
     with Cluster() as cluster, grpc_peers.Server() as server, grpc_peers.Server(has_health=False) as bare:
         def declare(name, port, more=""):
             return f"- {{name: {name}, port: {port}, check: {{grpc: true, interval: 200ms{more}}}}}\n"
@@ -95,7 +95,7 @@ def test_grpc():
         assert control.logged("host.so") and not control.logged("libnghttp2")
 
 
-def test_a_program_that_crashes():
+def test_the_default_check_detects_a_closed_port():
     """Without a check the node looks whether something listens."""
     with Cluster() as cluster:
         control, host = start_two(cluster, "- {name: other, port: 9}\n")
@@ -117,7 +117,7 @@ def test_a_program_that_crashes():
         assert instance(control, "other")["health"] == "unknown"
 
 
-def test_command_of_a_node_without_its_unit():
+def test_announce_prints_the_configuration_for_a_check_command_without_a_unit():
     """Commands are in its configuration alone: `announce` shows the lines."""
     with Cluster() as cluster:
         node = cluster.add("a", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n").start()
@@ -129,7 +129,7 @@ def test_command_of_a_node_without_its_unit():
         assert not node.json("services")
 
 
-def test_signals_that_are_inherited():
+def test_an_inherited_ignored_sigchld_does_not_hide_failures():
     """With SIGCHLD ignored no exit status is kept, and each command would pass."""
     with Cluster() as cluster:
         node = cluster.add("a", free_ports(1)[0], "control, host",
@@ -140,7 +140,7 @@ def test_signals_that_are_inherited():
         assert node.stop() == 0
 
 
-def test_a_limit_for_the_size_of_files():
+def test_a_file_size_limit_does_not_kill_the_node():
     """The node goes on as on a full disk, and is not ended by SIGXFSZ."""
     with Cluster() as cluster:
         node = cluster.add("a", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n")
@@ -150,7 +150,7 @@ def test_a_limit_for_the_size_of_files():
 
 
 @pytest.mark.needs("networks")
-def test_a_closed_port_that_the_probe_gets():
+def test_a_probe_that_connects_to_itself_does_not_pass():
     """The kernel gives a connection the very port that it asks for, and so connects it to itself."""
     with Cluster() as cluster:
         node = cluster.add("one", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n"
@@ -162,7 +162,7 @@ def test_a_closed_port_that_the_probe_gets():
         until("it fails", lambda: "Connection refused" in node.cli("services", "web").stdout)
 
 
-def test_drained_over_a_restart():
+def test_a_drain_survives_a_restart():
     with Cluster() as cluster:
         up = cluster.dir / "up"
         up.touch()
@@ -189,7 +189,7 @@ def test_drained_over_a_restart():
         assert instance(control, "web")["served"]
 
 
-def test_paused_before_each_event():
+def test_checks_survive_a_pause_before_each_event():
     """Machines are paused: by a backup, a live migration, a busy host. What has a deadline is over then, and its events
     are there all the same. Under the sanitizers, a callback of what was closed in the same turn ends the node."""
     with Cluster() as cluster:
@@ -235,7 +235,7 @@ def children(pid):
 
 
 @pytest.mark.needs("processes")
-def test_process_1():
+def test_the_node_reaps_orphans_as_pid_1():
     """In a container the node reaps what commands leave behind, and is stopped as everywhere."""
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\nservices: [{name: web, "

@@ -63,7 +63,7 @@ TEST(names_with_an_underscore_are_served)
     fixture_fini(&ctx);
 }
 
-TEST(refuses_what_cannot_be_served)
+TEST(refuses_invalid_service_declarations)
 {
     struct hm_module_ctx ctx;
     struct hm_buf error = {0};
@@ -97,7 +97,7 @@ TEST(refuses_what_cannot_be_served)
     fixture_fini(&ctx);
 }
 
-TEST(announces_with_reasons)
+TEST(refused_announcements_name_the_reason)
 {
     struct hm_module_ctx ctx;
     start(&ctx, NEEDED "services: [{name: web, port: 80}]\n");
@@ -204,7 +204,7 @@ TEST(announcements_survive_without_ttl)
     fixture_fini(&again);
 }
 
-TEST(only_what_the_log_granted_is_requested)
+TEST(only_granted_virtual_hosts_are_requested)
 {
     struct hm_module_ctx ctx;
     struct hm_module_ctx again;
@@ -265,7 +265,7 @@ TEST(a_ttl_ends_an_announcement)
     fixture_fini(&ctx);
 }
 
-TEST(drains_one_or_all)
+TEST(drains_one_service_or_all_services)
 {
     struct hm_module_ctx ctx;
     start(&ctx, NEEDED "services: [{name: web, port: 80}, {name: api, port: 90}]\n");
@@ -296,7 +296,7 @@ static void change(struct hm_module_ctx *ctx, const char *address, enum hm_insta
 }
 
 /* Two containers with addresses of their own have the same service and port on one host. */
-TEST(an_address_of_its_own_makes_another_instance)
+TEST(different_addresses_make_different_instances)
 {
     static const char yaml[] = NEEDED "services: [{name: web, port: 80, address: '2001:db8::7'}]\n";
     struct hm_module_ctx ctx;
@@ -338,7 +338,7 @@ TEST(an_address_of_its_own_makes_another_instance)
 }
 
 /* Only root can make the node check and advertise the addresses of other machines. */
-TEST(only_root_gives_addresses)
+TEST(only_root_can_announce_other_addresses)
 {
     static const char *const wrong[] = {"0.0.0.0",     "::",     "224.0.0.1", "ff02::1",
                                         "10.0.0.7:80", "10.0.0", "",          "lan"};
@@ -383,7 +383,7 @@ TEST(an_invalid_saved_announcement_is_dropped)
 }
 
 /* Only an autoscaler may drain the host remotely. */
-TEST(autoscalers_drain_the_host)
+TEST(only_an_autoscaler_can_drain_the_host_remotely)
 {
     struct hm_module_ctx ctx;
     struct hm_role_request question = {.role = "host", .number = HM_HOST_DRAIN, .token = 1};
@@ -411,7 +411,7 @@ TEST(autoscalers_drain_the_host)
 
 /* This includes a service that a script announces again after the restart and, after a drain of
  * all services, any service added later. */
-TEST(drained_is_drained_after_a_restart)
+TEST(a_drain_survives_a_restart)
 {
     static const char yaml[] = NEEDED "services: [{name: web, port: 80}, {name: api, port: 90}]\n";
     struct hm_module_ctx ctx;
@@ -463,7 +463,7 @@ TEST(a_reload_changes_the_services)
 }
 
 /* Every error is reported with its position, so that a reload never receives an invalid file. */
-TEST(every_finding_is_reported)
+TEST(every_configuration_error_is_reported)
 {
     struct hm_module_ctx ctx;
     struct hm_conf_errors errors = {0};
@@ -492,7 +492,7 @@ TEST(every_finding_is_reported)
 }
 
 /* A rejected announcement changes neither the service nor its previous settings. */
-TEST(outside_of_all_zones_nothing_changes)
+TEST(a_virtual_host_outside_all_zones_is_rejected_without_changes)
 {
     struct hm_module_ctx ctx;
     start(&ctx, NEEDED);
@@ -505,7 +505,7 @@ TEST(outside_of_all_zones_nothing_changes)
     fixture_fini(&ctx);
 }
 
-TEST(what_is_announced_for_a_time_stays_over_a_restart)
+TEST(an_announcement_with_a_ttl_survives_a_restart)
 {
     static const struct {
         uint64_t joined;
@@ -539,7 +539,7 @@ TEST(what_is_announced_for_a_time_stays_over_a_restart)
 }
 
 /* The default weight is 1, as for an nginx server. On the wire it is 100. */
-TEST(weights_begin_at_one)
+TEST(the_default_weight_is_one)
 {
     struct hm_module_ctx ctx;
     start(&ctx, NEEDED "services:\n  - {name: a, port: 1}\n  - {name: b, port: 2, weight: 5}\n"

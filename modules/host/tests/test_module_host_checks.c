@@ -63,7 +63,7 @@ static void restart_node(struct hm_module_ctx *ctx)
     assert_int_equal(fixture_start(ctx, NEEDED, &(struct hm_buf){0}), HM_OK);
 }
 
-TEST(a_closed_port_has_failed)
+TEST(a_closed_port_fails_the_default_check)
 {
     struct hm_module_ctx ctx;
     uint16_t port = 0;
@@ -120,7 +120,7 @@ TEST(a_slow_port_scan_is_not_a_failure)
 
 /* A closed port also fails after a reload that changes the address and therefore starts a new
  * check. */
-TEST(a_closed_port_has_failed_after_a_reload)
+TEST(a_closed_port_fails_the_default_check_after_a_reload)
 {
     struct hm_module_ctx ctx;
     uint16_t port = 0;
@@ -201,7 +201,7 @@ TEST(a_label_has_no_check_on_the_loopback_address)
 
 /* The command's output gives the reason for a failure. A hung command is killed with all its
  * children. */
-TEST(a_command_is_a_check)
+TEST(a_command_check_reports_its_output_and_is_killed_if_hung)
 {
     static const struct {
         const char *command;
@@ -262,7 +262,7 @@ static size_t count_running(const struct hm_module_ctx *ctx)
 
 /* The first checks run immediately. Later checks are staggered, so that they do not delay each
  * other. */
-TEST(checks_are_spread)
+TEST(checks_are_staggered)
 {
     struct hm_module_ctx ctx;
     struct hm_buf yaml = {0};
@@ -292,7 +292,7 @@ TEST(checks_are_spread)
 
 /* The application was stopped while it was drained. It receives traffic, and the undrain command
  * returns, only after a new check has passed. */
-TEST(undrained_is_what_passes)
+TEST(an_undrain_waits_for_a_passing_check)
 {
     struct hm_module_ctx ctx;
     char yaml[256];
@@ -387,7 +387,7 @@ TEST(a_check_that_never_passed_is_reported_once)
     fixture_fini(&ctx);
 }
 
-TEST(unchecked_without_sockets)
+TEST(checks_do_not_run_without_sockets)
 {
     struct hm_module_ctx ctx;
     struct hm_buf error = {0};
@@ -402,7 +402,7 @@ TEST(unchecked_without_sockets)
 
 /* A restarted node resumes with its previous check results, provided that it is still the same
  * member. */
-TEST(what_passed_stays_served_over_a_restart)
+TEST(check_results_survive_a_restart)
 {
     char yaml[256];
     char expected[64];
@@ -451,7 +451,7 @@ TEST(what_passed_stays_served_over_a_restart)
 
 /* Health that an application reports takes effect as soon as the node starts, even before the
  * node is admitted. */
-TEST(a_program_that_fails_during_a_restart_has_failed)
+TEST(a_program_that_fails_during_a_restart_is_marked_failed)
 {
     struct hm_label tag = {hm_name_of("check=told every=90000 id=a")};
     struct hm_message reported = HM_MSG(change_instance, .service = hm_name_of("web"), .port = 80,
@@ -554,7 +554,7 @@ TEST(an_http_check_reads_the_status)
     close(fd);
 }
 
-TEST(a_path_is_no_second_request)
+TEST(a_check_path_cannot_inject_a_second_request)
 {
     struct hm_module_ctx ctx;
     struct hm_buf error = {0};

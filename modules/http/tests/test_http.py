@@ -20,7 +20,7 @@ from cluster import ENVIRONMENT, Cluster, free_ports, hivemind, until
 from paths import ROOT
 
 
-def test_reads():
+def test_read_endpoints_match_the_cli_output():
     """What commands print; without tokens nothing can be changed."""
     with Cluster() as cluster:
         node, port = start_node(cluster)
@@ -46,7 +46,7 @@ def test_reads():
             assert api.get("/services", Host=host) == []
 
 
-def test_a_start_hides_no_service():
+def test_a_starting_node_never_reports_an_empty_service_list():
     """A node that is not in the control plane fetches the services when it starts. Until then they are not told as none,
     by which a proxy would lose its backends."""
     port, other, api = free_ports(3)
@@ -67,7 +67,7 @@ def test_a_start_hides_no_service():
             assert node.stop() == 0
 
 
-def test_checks():
+def test_check_failures_are_reported_with_their_reason():
     """Why a service is not served, in the words of the host that checks it."""
     with Cluster() as cluster:
         closed = free_ports(1)[0]
@@ -77,7 +77,7 @@ def test_checks():
         assert Api(port).refusal("GET", "/services/db/checks")[0] == 404
 
 
-def test_a_token_on_two_lines():
+def test_a_duplicate_token_is_rejected():
     """Neither line would win silently: the file is refused, and the tokens before stay."""
     with Cluster() as cluster:
         node, port, tokens = start_with_tokens(cluster)
@@ -89,7 +89,7 @@ def test_a_token_on_two_lines():
         assert api.send("POST", "/services", {"name": "web", "port": 80})[0] == 200
 
 
-def test_answers_for_many():
+def test_etags_stay_valid_until_a_change():
     """An answer has a tag until something changes, whoever asks."""
     with Cluster() as cluster:
         node, port = start_node(cluster)
@@ -110,7 +110,7 @@ def test_answers_for_many():
         assert status == 200 and int(headers["Content-Length"]) > 2 and response == ""
 
 
-def test_changes():
+def test_write_endpoints_change_the_cluster():
     with Cluster() as cluster:
         node, port, _ = start_with_tokens(cluster, roles="control, host, http, names")
         api = Api(port, ADMIN)
@@ -170,7 +170,7 @@ def test_changes_are_logged():
         assert not re.search("0123456789|secret", node.log.read_text())
 
 
-def test_tokens():
+def test_tokens_are_required_and_limit_access():
     with Cluster() as cluster:
         node, port, tokens = start_with_tokens(cluster)
         reader, web = Api(port, "reader-0123456789abcdef"), Api(port, "web-0123456789abcdefgh")
@@ -210,7 +210,7 @@ def test_tokens():
         assert "0123456789abcdef" not in report, report
 
 
-def test_a_scope_leaves_space():
+def test_a_scoped_token_cannot_use_all_service_slots():
     """A token for one service takes half of what a host can have."""
     with Cluster() as cluster:
         _, port, _ = start_with_tokens(cluster)
@@ -276,7 +276,7 @@ def test_long_names_block_no_other_client():
         assert "committed (log index" in node.cli("announce", "other", "9000").stdout
 
 
-def test_virtual_hosts_take_a_scope():
+def test_virtual_hosts_require_a_scope():
     """But for a service's own name in a zone."""
     with Cluster() as cluster:
         dns = free_ports(1)[0]
@@ -325,7 +325,7 @@ def test_tokens_stay_required_while_the_api_is_public():
         assert Api(api).refusal("GET", "/members")[0] == 401
 
 
-def test_bad_input():
+def test_invalid_input_is_rejected_with_its_position():
     with Cluster() as cluster:
         _, port, _ = start_with_tokens(cluster)
         api = Api(port, ADMIN)
@@ -347,7 +347,7 @@ def test_bad_input():
         assert api.get("/services") == []
 
 
-def test_without_quorum():
+def test_a_write_without_a_quorum_gets_retry_after():
     """Refused with a time to come again, and it does work then."""
     with Cluster() as cluster:
         ports = free_ports(3)
@@ -367,7 +367,7 @@ def test_without_quorum():
         until("it is committed", lambda: api.send("POST", "/services", {"name": "web", "port": 80})[0] == 200)
 
 
-def test_own_changes_are_seen():
+def test_a_client_reads_its_own_writes():
     """Who has changed something reads it from the same node, though that is no control node."""
     with Cluster() as cluster:
         ports = free_ports(3)
@@ -385,7 +385,7 @@ def test_own_changes_are_seen():
             assert len(api.get("/services")) == count
 
 
-def test_too_much_at_once():
+def test_excess_requests_are_rejected_with_retry_after():
     """More questions than a node keeps are refused at once, with a time to come again. Those who only read leave
     room for changes and probes."""
     with Cluster() as cluster:
@@ -416,7 +416,7 @@ def test_too_much_at_once():
 
 # The search for the owner of a port has a budget of CPU time, which the processes of other tests can exhaust.
 @pytest.mark.namespaces("pid", optional=True)
-def test_configuration():
+def test_configuration_errors_are_reported_with_their_position():
     """What cannot work is said where it is written."""
     with Cluster() as cluster:
         port, taken = free_ports(2)
@@ -446,7 +446,7 @@ def test_configuration():
         assert Api(taken).get("/services") == []
 
 
-def test_stop_while_queried():
+def test_a_stop_ends_waiting_requests_immediately():
     """A node that stops ends the requests that wait, and does so at once."""
     with Cluster() as cluster:
         node, port = start_node(cluster)
@@ -462,7 +462,7 @@ def test_stop_while_queried():
             connection.close()
 
 
-def test_slow_clients():
+def test_slow_clients_do_not_block_others():
     """Many that do not finish their request, and others are answered as if they were not there."""
     with Cluster() as cluster:
         node, port = start_node(cluster)
@@ -478,7 +478,7 @@ def test_slow_clients():
         until("they are gone", lambda: int(node.facts()["http.connections"]) == 0)
 
 
-def test_behind_nginx():
+def test_the_api_works_behind_nginx_with_tls():
     """With the server block of docs/how-to/web-ui-and-http-api.md: over TLS, by token and by cookie."""
     block = re.search(r"```nginx\n(server \{.*?^\})", (ROOT / "docs/how-to/web-ui-and-http-api.md").read_text(), re.S | re.M)[1]
     with Cluster() as cluster:
@@ -543,7 +543,7 @@ def schema_of(described, example):
     raise AssertionError(f"{method} {path} is not described")
 
 
-def test_document():
+def test_the_examples_of_the_api_reference_work():
     """Each example of the API reference returns the response that the reference shows."""
     printed = hivemind("http", "document").stdout
     examples = re.findall(r"^    \$ curl (.*)\n    (.*)\n", printed, re.M)
@@ -599,7 +599,7 @@ services[0].hots;
 @pytest.mark.full
 @pytest.mark.plain
 @pytest.mark.needs("npm")  # which fetches a generator
-def test_generated_types():
+def test_a_client_generated_from_openapi_compiles():
     """In the full tests: a client with types is generated from the description, and compiled."""
     with Cluster() as cluster:
         _, port = start_node(cluster)

@@ -19,7 +19,7 @@ def emit(node, *names):
         assert done.returncode == 0, done
 
 
-def test_new_events():
+def test_a_stream_delivers_new_events_and_history_on_request():
     """What happens is told at once; what was before only to those who ask for it."""
     with Cluster() as cluster:
         node, port = start_node(cluster)
@@ -37,7 +37,7 @@ def test_new_events():
             assert event["data"] == listed[0], (event, listed)
 
 
-def test_page_by_page():
+def test_paging_continues_across_a_restore():
     """Who goes on with `next` hears of what comes after a restore."""
     with Cluster() as cluster:
         node, port = start_node(cluster)
@@ -53,7 +53,7 @@ def test_page_by_page():
         assert Api(port).get(f"/events?from={newest}&wait=100ms") == {"events": [], "next": newest, "gap": False}
 
 
-def test_filters():
+def test_events_are_filtered_by_service_and_host():
     with Cluster() as cluster:
         node, port = start_node(cluster)
         assert node.cli("announce", "web", "8080").returncode == 0
@@ -78,7 +78,7 @@ def test_filters():
                 pass
 
 
-def test_waiting_ends():
+def test_filtered_events_do_not_extend_the_wait():
     """Events that a client does not want make it wait no longer than it said."""
     with Cluster() as cluster, ThreadPoolExecutor(1) as pool:
         node, port = start_node(cluster)
@@ -88,7 +88,7 @@ def test_waiting_ends():
         assert not others.done()
 
 
-def test_another_node_continues():
+def test_a_client_resumes_on_another_node_without_gaps():
     """A client whose node died gets every event from the next one, each once."""
     with Cluster() as cluster:
         first, port = start_node(cluster)
@@ -114,7 +114,7 @@ def test_another_node_continues():
         assert " b\n" in first.cli("events", "--from", str(index)).stdout.partition("host_removed")[2]
 
 
-def test_offline_for_too_long():
+def test_a_client_that_is_too_far_behind_must_restart():
     """Who asks for what nobody holds, or for another history, is told to begin again."""
     with Cluster() as cluster:
         node, port = start_node(cluster)
@@ -129,7 +129,7 @@ def test_offline_for_too_long():
                 assert newest["name"] == "more"
 
 
-def test_after_a_recovery():
+def test_clients_restart_their_stream_after_a_recovery():
     """What a recovery took back is another history: clients that saw it begin again, and miss nothing new."""
     with Cluster() as cluster:
         first, port = start_node(cluster)
@@ -154,7 +154,7 @@ def test_after_a_recovery():
                         event = client.read()
 
 
-def test_other_tokens():
+def test_a_stream_ends_when_the_tokens_change():
     """A stream ends when its token may have been taken back."""
     with Cluster() as cluster:
         node, port, tokens = start_with_tokens(cluster)

@@ -102,7 +102,7 @@ BAD = [
 ]
 
 
-def test_requests():
+def test_valid_requests_are_accepted_and_malformed_requests_rejected():
     """What a good client may send is understood; what a bad one sends is refused, and changes nothing."""
     with Cluster() as cluster:
         node, port, _ = start_with_tokens(cluster)
@@ -127,7 +127,7 @@ def timed(what, done):
 
 
 @pytest.mark.parametrize("stream_count", [1000, pytest.param(10000, marks=[pytest.mark.full, pytest.mark.exclusive])])
-def test_crowd(stream_count):
+def test_slow_clients_and_idle_streams_do_not_affect_the_node(stream_count):
     """Slow clients and idle event streams, and the node works as if they were not there."""
     allow_descriptors()
     needed = 3 * stream_count  # connections may use half of the descriptors, and streams three quarters of the connections
@@ -155,7 +155,7 @@ def test_crowd(stream_count):
         assert int(node.facts()["http.streams"]) == stream_count
 
 
-def test_all_connections_taken():
+def test_clients_cannot_take_all_connections():
     """Clients take what there is for them: the node keeps its own descriptors, and others their part."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         first, node, port = start_two(cluster, inside=["prlimit", "--nofile=512"])
@@ -173,7 +173,7 @@ def test_all_connections_taken():
         until("there is room again", lambda: b" 200 OK" in talk(port, b"GET /services HTTP/1.0\r\n\r\n"))
 
 
-def test_too_many_streams():
+def test_streams_leave_capacity_for_other_requests():
     """Event streams, and those who wait for a change, leave room for those who only ask something."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         _, node, port = start_two(cluster, ", consul: yes", inside=["prlimit", "--nofile=256"])
@@ -191,7 +191,7 @@ def test_too_many_streams():
         assert node.facts()["http.streams"] == "48"
 
 
-def test_odd_last_event():
+def test_an_unknown_last_event_id_restarts_the_stream():
     """An id that no node has given out is told to begin again."""
     with Cluster() as cluster:
         _, _, port = start_two(cluster)
@@ -201,7 +201,7 @@ def test_odd_last_event():
             assert next(output) == b"event: reset\n"
 
 
-def test_stop_and_reload_while_queried():
+def test_stop_and_reload_handle_open_requests():
     """Who waits is answered, or the connection ends; a reload disturbs nobody who only asks."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         http_text = write_tokens(cluster)
@@ -243,7 +243,7 @@ def held_descriptors(node):
     return len(os.listdir(f"/proc/{node.process.pid}/fd"))
 
 
-def test_bodies():
+def test_request_bodies_are_limited_and_need_authorization():
     """Who may change nothing is refused before the node reads a large body; those of others have a limit together."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         _, node, port = start_two(cluster, write_tokens(cluster))
@@ -270,7 +270,7 @@ def test_bodies():
             "name": "web", "port": 80, "tags": ["x" * 60 for _ in range(32)] + [""] * 2000})[0] == 400)
 
 
-def test_page_not_read():
+def test_unread_page_responses_share_one_copy():
     """Strangers ask for the page and do not read it: they share one copy."""
     allow_descriptors()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
@@ -287,7 +287,7 @@ def test_page_not_read():
         assert memory_mib(node) < before + 40
 
 
-def test_many_at_the_same_moment():
+def test_simultaneous_requests_are_all_answered():
     """All requests are answered at once, however many are there when the node looks."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         _, node, port = start_two(cluster)
@@ -302,7 +302,7 @@ def test_many_at_the_same_moment():
             timed(f"{count} requests", lambda: all(client.recv(1000) for client in crowd))
 
 
-def test_half_requests():
+def test_incomplete_requests_do_not_lock_out_other_clients():
     """Clients of two addresses who never finish their requests hold all connections, and keep nobody out."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         _, node, port = start_two(cluster, inside=["prlimit", "--nofile=512"])
@@ -317,7 +317,7 @@ def test_half_requests():
         until("they are closed", lambda: int(node.facts()["http.connections"]) < 5)
 
 
-def test_clients_that_left():
+def test_long_polls_and_streams_end_with_their_client():
     """A long poll or a stream ends soon after its client."""
     with Cluster() as cluster:
         first, node, port = start_two(cluster, ", consul: yes")
@@ -342,7 +342,7 @@ def refuses_at_once(port, path):
     assert time.monotonic() - start < 4, f"{path} waits for others, who take 5 s"
 
 
-def test_no_member_yet():
+def test_a_node_that_is_not_yet_a_member_reports_that_it_waits():
     """Whoever watches over a node can tell one that waits for its cluster from one that hangs."""
     with Cluster() as cluster:
         own, port, unused_port = free_ports(3)
@@ -354,7 +354,7 @@ def test_no_member_yet():
             refuses_at_once(port, path)
 
 
-def test_restart_without_control_plane():
+def test_a_node_restarted_without_the_control_plane_reports_that_it_waits():
     """A member that comes back while nobody is there to let it in lives, and says what it waits for."""
     with Cluster() as cluster:
         first, node, port = start_two(cluster, ", consul: yes")
@@ -379,7 +379,7 @@ def test_restart_without_control_plane():
         until("with the service", lambda: len(Api(port).get("/services")) == 1)
 
 
-def test_removed_node():
+def test_a_removed_node_reports_that_it_is_not_ready():
     """A node that the cluster has removed says so to whoever asks, and is none that is ready."""
     with Cluster() as cluster:
         first, node, port = start_two(cluster, write_tokens(cluster))

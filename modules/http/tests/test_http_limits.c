@@ -163,7 +163,7 @@ TEST(test_the_scope_must_cover_every_subject)
 }
 
 /* The node replies faster than the HTTP thread can convert the replies to JSON. */
-TEST(test_replies)
+TEST(test_queued_replies_are_bounded)
 {
     atomic_store(&api.replies_bytes, HM_HTTP_ANSWERS_BYTES_MAX);
     expect_status("/events", "*/*", "HTTP/1.1 429");
@@ -174,7 +174,7 @@ TEST(test_replies)
 }
 
 /* Large events end a page early, and the next page continues from that point. */
-TEST(test_page_of_events)
+TEST(test_large_events_end_a_page_early)
 {
     size_t pages = 0;
     for (unsigned next = 0; next <= EVENTS; pages++) {

@@ -29,7 +29,7 @@ static struct hm_http_grant grant_of(const struct hm_http_permissions *permissio
     return grant;
 }
 
-TEST(test_tokens)
+TEST(test_the_token_file_is_parsed)
 {
     struct hm_buf error = {0};
     struct hm_http_permissions *permissions = hm_http_permissions_read(
@@ -50,7 +50,7 @@ TEST(test_tokens)
 }
 
 /* Each error gives the position, and never includes the token. */
-TEST(test_wrong_lines)
+TEST(test_token_file_errors_give_the_position_but_not_the_token)
 {
     static const struct {
         const char *text;
@@ -78,7 +78,7 @@ TEST(test_wrong_lines)
     }
 }
 
-TEST(test_scopes)
+TEST(test_a_scope_covers_only_matching_names)
 {
     struct hm_http_grant one = {HM_HTTP_ANNOUNCE, "web"};
     struct hm_http_grant some = {HM_HTTP_WRITE, "user:*"};
@@ -121,7 +121,7 @@ static void refuse_file(const char *path, const char *reply_text)
     hm_buf_fini(&error);
 }
 
-TEST(test_files)
+TEST(test_the_token_file_is_loaded_only_if_private)
 {
     char path[] = "/tmp/hm-tokens-XXXXXX";
     int fd = mkstemp(path);
@@ -142,7 +142,7 @@ TEST(test_files)
 
 /* A scoped token can register a service only at this machine's addresses, even if non-local
  * binds are enabled, as on load balancers. */
-TEST(test_addresses_of_this_machine)
+TEST(test_a_scoped_token_is_limited_to_local_addresses)
 {
     int fd =
         unshare(CLONE_NEWNET) == 0 ? open("/proc/sys/net/ipv4/ip_nonlocal_bind", O_WRONLY) : -1;

@@ -18,7 +18,7 @@ static void assert_reason(struct hm_buf *why, const char *reply_text)
 
 /* ---- targets ---- */
 
-TEST(test_target)
+TEST(test_request_targets_are_parsed)
 {
     struct hm_arena arena = {0};
     struct hm_http_target target;
@@ -38,7 +38,7 @@ TEST(test_target)
     hm_arena_fini(&arena);
 }
 
-TEST(test_durations)
+TEST(test_durations_are_parsed)
 {
     static const struct {
         const char *text;
@@ -52,7 +52,7 @@ TEST(test_durations)
     }
 }
 
-TEST(test_cut)
+TEST(test_the_token_parameter_is_removed_from_the_target)
 {
     static const char *const cases[][3] = {
         {"/v1/x?token=a%2Bb", "/v1/x", "a+b"},
@@ -72,7 +72,7 @@ TEST(test_cut)
     }
 }
 
-TEST(test_wrong_targets)
+TEST(test_invalid_targets_are_rejected)
 {
     static const struct {
         const char *target;
@@ -129,7 +129,7 @@ static const struct hm_http_route *find(const char *method, const char *path, un
     return route;
 }
 
-TEST(test_find)
+TEST(test_routes_are_matched_by_method_and_path)
 {
     struct hm_buf allow = {0};
     struct hm_buf why = {0};
@@ -164,7 +164,7 @@ static struct hm_conf *read_parameters(const struct hm_http_route *route, const 
     return conf;
 }
 
-TEST(test_parameters)
+TEST(test_parameters_are_read_from_path_query_and_body)
 {
     struct hm_buf why = {0};
     struct hm_conf *conf =
@@ -237,7 +237,7 @@ TEST(test_errors_do_not_explain_yaml)
     }
 }
 
-TEST(test_wrong_parameters)
+TEST(test_invalid_parameters_are_rejected)
 {
     static const struct {
         const char *path;
@@ -266,7 +266,7 @@ TEST(test_wrong_parameters)
 
 /* ---- the table ---- */
 
-TEST(test_table)
+TEST(test_every_builtin_route_is_complete)
 {
     for (size_t i = 0; hm_http_routes_builtin[i]; i++) {
         const struct hm_http_route *route = hm_http_routes_builtin[i];

@@ -107,17 +107,17 @@ static void read_nothing(void (*serve)(void *, struct hm_http_request *))
     hm_http_server_stop(server);
 }
 
-TEST(test_answers_not_read)
+TEST(test_unread_responses_are_bounded)
 {
     read_nothing(answer_much);
 }
 
-TEST(test_streams_not_read)
+TEST(test_unread_streams_are_bounded)
 {
     read_nothing(stream_much);
 }
 
-TEST(test_shared_answers_not_read)
+TEST(test_unread_shared_responses_are_bounded)
 {
     read_nothing(share_much);
 }

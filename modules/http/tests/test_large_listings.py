@@ -57,7 +57,7 @@ def assert_all_instances(keys):
 
 
 @pytest.mark.exclusive  # the host waits only 2 s for each page
-def test_commands_on_a_plain_host(cluster):
+def test_commands_on_a_plain_host_list_every_instance(cluster):
     host = cluster.nodes["h1"]
     with changing(cluster):
         assert_all_instances([(one["service"], one["host"]) for one in host.json("services")])
@@ -66,7 +66,7 @@ def test_commands_on_a_plain_host(cluster):
     assert not host.json("members")["complete"] and host.json("members", "--all")["complete"]
 
 
-def test_http_and_consul_apis(cluster):
+def test_http_and_consul_apis_list_every_instance(cluster):
     with changing(cluster):
         assert_all_instances([(one["service"], one["host"]) for one in get_json(cluster, "/services")])
         assert_all_instances([one["targets"][0] for one in get_json(cluster, "/sd/prometheus")])

@@ -1,6 +1,6 @@
 """Tests the web UI of role http in Debian's Chromium, against a mock node (mock_node.py).
 
-test_accessibility fetches axe-core (MPL 2.0) from npm."""
+test_the_page_passes_the_accessibility_audit fetches axe-core (MPL 2.0) from npm."""
 
 import atexit
 import functools
@@ -168,13 +168,13 @@ def with_page(populate=None, **options):
     return pytest.mark.parametrize("node", [(populate, options)], indirect=True, ids=[populate.__name__ if populate else "empty"])
 
 
-def test_one_small_file():
+def test_the_page_stays_within_its_size_limit():
     size = len(gzip.compress(PAGE))
     assert size <= BYTES_MAX, f"{size} bytes compressed, {BYTES_MAX} at most"
 
 
 @with_page(night)
-def test_an_operator_at_night(node, browser):
+def test_an_operator_can_diagnose_a_failure_by_keyboard(node, browser):
     browser.until(READY)
     problems = browser.text("#problems")
     assert browser.text("#verdict") == "redis is down", browser.text("#verdict")
@@ -210,7 +210,7 @@ def test_an_operator_at_night(node, browser):
 
 
 @with_page(failing_canary)
-def test_failing_canary(node, browser):
+def test_a_failing_canary_is_shown_with_a_rollback_command(node, browser):
     browser.until("!$('traffic').hidden")
     assert browser.text("#verdict") == "service web returns errors in version v2"
     assert re.search(r"v2\s+share 10%.*24.0/s.*48.0%.*112 ms", browser.text(".versions .failing"), re.S)
@@ -239,7 +239,7 @@ def test_failing_canary(node, browser):
 
 
 @with_page(company)
-def test_errors_below_the_alert_threshold(node, browser):
+def test_errors_below_the_alert_threshold_are_shown(node, browser):
     browser.until("!$('traffic').hidden")
     node.traffic["services"] = [{**make_figures(17, 7, 5, service="web", versions=[]), "failing": False},
                                 make_figures(100, 0, 5, service="api", versions=[], instances_with_errors=1)]
@@ -249,7 +249,7 @@ def test_errors_below_the_alert_threshold(node, browser):
 
 
 @with_page(company)
-def test_no_traffic_and_no_nginx(node, browser):
+def test_the_traffic_section_is_hidden_without_nginx(node, browser):
     browser.until("!$('traffic').hidden && $('traffic').innerText.includes('No HTTP requests')")
     node.members = [member for member in node.members if "nginx" not in member["roles"]]
     browser.run("READERS.members.read()")
@@ -283,7 +283,7 @@ def company_with_split(node):
 
 
 @with_page(company_with_split)
-def test_traffic_split(node, browser):
+def test_traffic_splits_are_shown(node, browser):
     browser.until("$('services-list')?.innerText.includes('split v1=90 v2=10')", 10)
     browser.until("document.body.innerText.includes('cart is split v1=90 v2=10')")
     for event in "mail in zone corp.internal has A 192.0.2.25", "virtual IP 10.0.0.9 of service cart is held by web-1":
@@ -296,7 +296,7 @@ def read_table(browser, name):
 
 
 @with_page(company_with_sites)
-def test_sites_and_vips(node, browser):
+def test_sites_and_vips_are_listed(node, browser):
     browser.until("$('sites')?.hidden === false && !$('vips').hidden", 10)
     wildcard, own = (one["until"] for one in node.plugin_lists["/nginx/certificates"])
     assert read_table(browser, "sites") == [
@@ -330,7 +330,7 @@ def test_sites_and_vips(node, browser):
 
 
 @with_page(company_with_sites)
-def test_plugin_is_not_installed(node, browser):
+def test_the_page_works_without_an_optional_plugin(node, browser):
     """Other members have the role vip, but the node that serves the page lacks the module."""
     browser.until("$('vips')?.hidden === false", 10)
     del node.plugin_lists["/vip"]
@@ -340,7 +340,7 @@ def test_plugin_is_not_installed(node, browser):
 
 
 @with_page(company)
-def test_last_15_events(node, browser):
+def test_the_timeline_shows_the_last_15_events(node, browser):
     browser.until(READY)
     rows = "document.querySelectorAll('#timeline time').length"
     assert browser.run(rows) == 15, browser.run(rows)
@@ -387,7 +387,7 @@ def three(node):
 
 
 @with_page(three)
-def test_a_dead_machine(node, browser):
+def test_a_failed_machine_is_shown_as_a_problem(node, browser):
     browser.until(READY)
     assert browser.text("#verdict") == "All services are available; a3 is down", browser.text("#verdict")
     problems = browser.text("#problems")
@@ -403,7 +403,7 @@ def test_a_dead_machine(node, browser):
 
 
 @with_page(three)
-def test_kinds_of_answers(node, browser):
+def test_every_kind_of_dns_answer_is_explained(node, browser):
     """Also one that only a later release knows."""
     browser.until(READY)
     for kind, expected in ("federation", "nearest data center"), ("secondary", "from its primary"), ("moon", "does not recognize: moon"):
@@ -415,7 +415,7 @@ def test_kinds_of_answers(node, browser):
 
 
 @with_page()
-def test_an_empty_cluster(node, browser):
+def test_an_empty_cluster_shows_a_first_command(node, browser):
     """The sentence stands above the command that it announces."""
     browser.until(READY)
     assert browser.run("""(() => {
@@ -426,7 +426,7 @@ def test_an_empty_cluster(node, browser):
 
 
 @with_page()
-def test_hostile_names(node, browser):
+def test_hostile_names_are_shown_as_text(node, browser):
     """Names from other nodes are displayed as text, and commands are displayed exactly as the node quoted them."""
     evil = ["<img src=x onerror=alert(1)>", "$(reboot)", "a'; reboot; '", "-rf", "</script><script>alert(1)</script>"]
     for i, name in enumerate(evil):
@@ -452,7 +452,7 @@ def test_hostile_names(node, browser):
 
 
 @with_page(company)
-def test_live(node, browser):
+def test_events_appear_without_a_reload(node, browser):
     browser.until("$('link').innerText == 'live'")
     browser.run("""window.seen = {}; new MutationObserver(() => {
         for (const name of $('timeline').innerText.match(/new-\\d+/g) || []) seen[name] ||= Date.now();
@@ -475,7 +475,7 @@ def test_live(node, browser):
 
 
 @with_page(company)
-def test_many_tabs(node, browser):
+def test_hidden_tabs_release_their_connections(node, browser):
     """A browser has six connections to a node: the seventh tab loads because hidden ones keep none."""
     first, tabs = browser.session, []
     try:
@@ -491,7 +491,7 @@ def test_many_tabs(node, browser):
 
 
 @with_page(company, streams=False, token="secret-of-sixteen")
-def test_token_and_no_stream(node, browser):
+def test_the_page_asks_for_a_token_without_a_stream(node, browser):
     browser.until("$('verdict').innerText == 'Authentication required'")
     assert browser.text("#link") == "waiting for a token", browser.text("#link")
     assert "alive" not in browser.text("main"), browser.text("main")
@@ -509,7 +509,7 @@ def test_token_and_no_stream(node, browser):
 
 
 @with_page(company, token="secret-of-sixteen")
-def test_token_and_stream(node, browser):
+def test_the_page_streams_events_after_authentication(node, browser):
     browser.until("!$('token').hidden")
     browser.run(f"$('secret').value = '{node.token}'; $('token').requestSubmit()")
     browser.until("$('link').innerText == 'live'")
@@ -519,7 +519,7 @@ def test_token_and_stream(node, browser):
 
 @with_page(thousands)
 @pytest.mark.timed
-def test_ten_thousand_members(node, browser):
+def test_the_page_handles_ten_thousand_members(node, browser):
     browser.until("$('members-count').innerText == '10,000'")
     browser.until("Number($('events-count').innerText.replace(',', '')) >= 5000")
     assert "service-1: 1 of 103 instances unhealthy" in browser.text("#problems"), browser.text("#problems")
@@ -585,7 +585,7 @@ def test_a_burst_of_events_reloads_only_the_affected_lists(node, browser):
     assert paths <= {"ui/services?since=", "problems", "nginx/sites", "nginx/certificates", "status"}, paths
 
 
-def test_a_real_node():
+def test_the_page_works_with_a_real_node():
     """Role http of this build sends the page, and the page shows what happens there."""
     browser = the_browser()
     browser.resize(1280, 900)
@@ -638,7 +638,7 @@ def fetch_axe():
 
 @pytest.mark.full
 @with_page(night)
-def test_accessibility(node, browser):
+def test_the_page_passes_the_accessibility_audit(node, browser):
     axe = fetch_axe()
     node.traffic["services"] = list_traffic()
     for width, dark, location in ((1280, False, ""), (1280, True, "#member=web-3"), (360, False, "#find=api.corp.internal"),

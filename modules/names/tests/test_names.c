@@ -77,7 +77,7 @@ static void change(struct names_map *map, struct plain *plain, size_t number, ui
     plain->is_present[number] = !plain->is_present[number];
 }
 
-TEST(the_map_is_a_map)
+TEST(the_map_matches_a_reference_model)
 {
     struct plain *plain = hm_alloc(1, sizeof *plain);
     struct names_map map = {0};
@@ -417,7 +417,7 @@ TEST(a_name_has_one_owner)
     close_registry(&registry);
 }
 
-TEST(a_retry_hears_what_became_of_it)
+TEST(a_retry_gets_the_original_outcome)
 {
     struct registry registry;
     open_registry(&registry);
@@ -445,7 +445,7 @@ TEST(a_retry_hears_what_became_of_it)
     close_registry(&registry);
 }
 
-TEST(what_is_no_name_is_refused)
+TEST(invalid_names_are_rejected)
 {
     struct registry registry;
     char longest[256];
@@ -543,7 +543,7 @@ TEST(names_are_listed_in_pages)
 
 /* ---- snapshots ---- */
 
-TEST(a_snapshot_carries_everything)
+TEST(a_snapshot_contains_the_whole_registry)
 {
     struct registry one;
     struct registry two;
@@ -622,7 +622,7 @@ static void change_some(struct registry *registry, struct hm_random *random, siz
     }
 }
 
-TEST(a_snapshot_in_pieces_is_of_when_it_began)
+TEST(a_snapshot_in_pieces_reflects_its_start)
 {
     struct registry registry;
     struct hm_random random;

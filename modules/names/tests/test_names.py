@@ -77,7 +77,7 @@ def leader(nodes):
         None))
 
 
-def test_one_owner_a_name():
+def test_a_name_has_one_owner():
     with Cluster() as cluster:
         nodes = begin(cluster, 3)
         host = nodes[3]
@@ -143,7 +143,7 @@ def race(nodes, name, owners):
     return won
 
 
-def test_leader_killed_and_no_quorum():
+def test_names_survive_a_leader_failure_and_need_a_quorum():
     with Cluster() as cluster:
         nodes = begin(cluster, 3)
         controls, host = nodes[:3], nodes[3]
@@ -175,7 +175,7 @@ def test_leader_killed_and_no_quorum():
                       names(node, "check", name).stdout == f"{owner}\n")
 
 
-def test_an_image_from_when_it_alone_had_the_names():
+def test_a_disk_image_of_a_former_sole_voter_overwrites_no_names():
     with Cluster() as cluster:
         first, *others, host = begin(cluster, 3, with_names=1)
         run_ok(host, "register", "early", "--owner", "alice")
@@ -210,7 +210,7 @@ def take_image_then_add_copy(cluster, first, second):
     second.start()
 
 
-def test_an_image_from_before_another_node_had_a_copy():
+def test_a_disk_image_from_before_a_second_copy_loses_no_names():
     with Cluster() as cluster:
         first, second, third, host = begin(cluster, 3, with_names=1)
         run_ok(host, "register", "early", "--owner", "alice")
@@ -242,7 +242,7 @@ def test_an_image_from_before_another_node_had_a_copy():
         until("no name is lost", lambda: names(second, "check", "late").stdout == "alice\n")
 
 
-def test_an_older_image_is_all_that_is_left():
+def test_names_can_be_recovered_from_an_older_disk_image():
     """`control recover` there makes what it has the log."""
     with Cluster() as cluster:
         first, second, third, host = begin(cluster, 3, with_names=1)
@@ -262,7 +262,7 @@ def test_an_older_image_is_all_that_is_left():
         until("the file is gone", lambda: not (first.data / "outdated").exists())
 
 
-def test_the_only_voter_is_gone():
+def test_a_learner_recovers_the_names_of_a_lost_voter():
     with Cluster() as cluster:
         first, second, third, host = begin(cluster, 3, with_names=2)
         until("one has a copy", lambda: len(members(host)) == 2)
@@ -282,7 +282,7 @@ def test_the_only_voter_is_gone():
         assert "failing log role.names" not in learner.facts()
 
 
-def test_some_control_nodes_have_the_role():
+def test_only_control_nodes_with_the_role_vote():
     with Cluster() as cluster:
         nodes = begin(cluster, 3, with_names=1)
         host = nodes[3]
@@ -315,7 +315,7 @@ def test_some_control_nodes_have_the_role():
         assert run_ok(nodes[2], "check", "asked elsewhere") == "c2\n"
 
 
-def test_a_list_that_breaks_off_is_json():
+def test_an_interrupted_listing_is_valid_json():
     with Cluster() as cluster:
         port, api = free_ports(2)
         tokens = cluster.dir / "tokens"
@@ -348,7 +348,7 @@ def test_a_list_that_breaks_off_is_json():
         assert 0 < len(json.loads(text)) < 560
 
 
-def test_no_node_has_the_role():
+def test_commands_explain_that_no_node_has_the_role():
     with Cluster() as cluster:
         nodes = begin(cluster, 1, with_names=0)
         for node in nodes:
@@ -373,7 +373,7 @@ def test_one_node_keeps_names_over_a_restart():
         assert node.facts()["names.count"] == "2"
 
 
-def test_the_log_of_a_role_has_room():
+def test_a_role_gets_its_log_although_user_logs_are_at_the_limit():
     with Cluster() as cluster:
         node = begin(cluster, 1, hosts=0, with_names=0)[0]
         count = 0

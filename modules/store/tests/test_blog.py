@@ -45,7 +45,7 @@ def check_wrong_input(site, ann):
 
 
 @pytest.mark.namespaces("net")
-def test_each_side_posts():
+def test_posts_of_both_sides_of_a_partition_appear_once():
     """One site is cut off, and both sides post; when it is back each post is once in every timeline."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net = namespaces.Net(3)
@@ -92,7 +92,7 @@ def test_each_side_posts():
 
 
 @pytest.mark.plain
-def test_in_a_browser():
+def test_an_open_page_shows_posts_from_every_site():
     """An open page behind nginx shows what is posted anywhere, also when the site that it came from has gone."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net = Demo.free_net()

@@ -19,7 +19,7 @@ static enum hm_status read_text(const struct hm_buf *text, struct hm_arena *aren
     return status;
 }
 
-TEST(test_both_readers_agree)
+TEST(test_both_row_parsers_agree)
 {
     static const char *const parts[] = {"{",     "}",       "\"a\"", "\"b\"", "\"\"", ":",   ":",
                                         ",",     " ",       "0",     "17",    "01",   "1.5", "null",

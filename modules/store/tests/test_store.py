@@ -80,7 +80,7 @@ def test_queries_of_disconnected_clients_are_not_started(transport):
         assert "time limit" in last.result().stderr and len(started) <= limit, (last.result(), started)
 
 
-def test_a_query_behind_slow_queries():
+def test_a_query_behind_slow_queries_is_refused_with_the_reason():
     endless = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT max(x) FROM n"
     with Cluster() as cluster, ThreadPoolExecutor(12) as clients:
         node = cluster.add("s1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
@@ -92,7 +92,7 @@ def test_a_query_behind_slow_queries():
         assert refusals and all("slow queries" in error for error in refusals), errors
 
 
-def test_a_row_is_on_all():
+def test_a_row_reaches_every_replica():
     with Cluster() as cluster:
         a, b, c = three(cluster)
         assert "replicas on s" in run(a, "create", "blog")
@@ -205,7 +205,7 @@ def test_the_last_control_node_keeps_its_replicas():
 LATER = "hgIRAAAAAAABBQCAgICAgICAgEA"  # a version with a change of the far future
 
 
-def test_the_role_is_taken_out_of_the_file():
+def test_removing_the_role_keeps_the_only_copy_of_the_rows():
     with Cluster() as cluster:
         node = cluster.add("s1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
         until("a dataset is made", lambda: node.cli("store create", "blog").returncode == 0)
@@ -232,7 +232,7 @@ def test_the_role_is_taken_out_of_the_file():
         assert len(list((node.data / "store").glob("blog-*.db"))) == 2, "the only copy of its rows is deleted"
 
 
-def test_over_http():
+def test_rows_are_read_and_written_over_http():
     with Cluster() as cluster:
         ports = free_ports(3)
         nodes = three(cluster, http=ports)
@@ -364,7 +364,7 @@ def test_over_http():
         assert "read all rows again" in http_request(other, "GET", f"/blog?since={last['version']}")[1]["error"]
 
 
-def test_following():
+def test_a_follower_receives_every_change():
     with Cluster() as cluster:
         ports = free_ports(3)
         nodes = three(cluster, http=ports)
@@ -452,7 +452,7 @@ def test_following():
 
 
 @pytest.mark.namespaces("net")
-def test_faults_are_told():
+def test_status_reports_a_replica_with_a_full_disk():
     """The status names a replica whose disk is full, and others go on, also for its clients."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         small = cluster.dir / "small"
@@ -491,7 +491,7 @@ def test_faults_are_told():
 
 
 @pytest.mark.namespaces("net")
-def test_each_side_writes():
+def test_both_sides_of_a_partition_write_and_converge():
     """Two sides of a partition write; one exchange after it has healed all have the same."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net = namespaces.Net(3)
@@ -545,7 +545,7 @@ def test_each_side_writes():
         assert row(other, "k", "few") == {"v": 3}, "a question that the network has held back makes no old write again"
 
 
-def test_a_new_replica_writes_when_its_peers_fall_silent():
+def test_a_new_replica_writes_when_its_peers_become_unresponsive():
     """A replica forwards writes during its first seconds. If no peer responds, the write must return to that replica."""
     with Cluster() as cluster:
         a, b, c = three(cluster)
@@ -561,7 +561,7 @@ def test_a_new_replica_writes_when_its_peers_fall_silent():
         until("all replicas have the later write", lambda: all(own_rows(node).get("k") == {"x": 2} for node in (a, b, c)))
 
 
-def test_the_first_replica_starts_again():
+def test_the_first_replica_restarts_with_its_rows_without_a_quorum():
     """Its log has the time when it was the only one. And what it has is there without a quorum."""
     with Cluster() as cluster:
         ports = free_ports(3)
@@ -593,7 +593,7 @@ def test_the_first_replica_starts_again():
 
 
 @pytest.mark.namespaces("net")
-def test_a_slow_line():
+def test_a_slow_link_replicates_large_rows_without_a_false_failure():
     """A replica gets large rows over a line that takes seconds for each, and the cluster never takes its machine for dead."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net = namespaces.Net(3)
@@ -632,7 +632,7 @@ def append(node, text):
 
 
 @pytest.mark.large
-def test_a_disk_that_is_lost():
+def test_a_replica_recovers_from_an_old_or_lost_disk():
     """A replica is killed, and starts with an older disk, then with none: it gets all from the others."""
     with Cluster() as cluster:
         clock = cluster.dir / "clock"
@@ -727,7 +727,7 @@ def test_a_disk_that_is_lost():
             assert saved == ['{"put":"k","row":{"v":2}}\n'], ("the newer row is nowhere", saved)
 
 
-def test_damage_that_only_reads_meet():
+def test_corruption_found_by_a_read_is_reported():
     with Cluster() as cluster:
         a = cluster.add("s1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
         until("it has a dataset", lambda: a.cli("store create", "blog").returncode == 0)
@@ -750,7 +750,7 @@ def test_damage_that_only_reads_meet():
         assert dropped.returncode == 0, dropped.stderr
 
 
-def test_damage_while_the_other_replica_is_away():
+def test_corruption_is_repaired_when_the_other_replica_returns():
     with Cluster() as cluster:
         ports = free_ports(2)
         a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
@@ -781,7 +781,7 @@ def test_damage_while_the_other_replica_is_away():
         assert "failing dataset blog" not in a.facts()
 
 
-def test_names_of_files_are_no_commands():
+def test_file_names_are_quoted_in_suggested_commands():
     with Cluster() as cluster:
         data = cluster.dir / "a; b"
         node = cluster.add("s1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n", data=data).start()
@@ -792,7 +792,7 @@ def test_names_of_files_are_no_commands():
         assert f"; f='{data}/store/$(reboot)-1.aside' && " in output and "import '$(reboot)' <" in output, output
 
 
-def test_one_stands_in():
+def test_one_machine_replaces_a_missing_replica():
     """After ten minutes without a replica one other machine gets a copy, and no further one."""
     with Cluster() as cluster:
         clock = cluster.dir / "clock"
@@ -820,7 +820,7 @@ def test_one_stands_in():
         assert len(replicas()) == len(had) + 1, (had, replicas())
 
 
-def test_a_clock_that_is_ahead():
+def test_a_replica_with_a_fast_clock_keeps_its_rejected_writes():
     """What a replica writes that the others refuse is on no other one, and the replica cannot be removed."""
     with Cluster() as cluster:
         a, _, c = three(cluster)

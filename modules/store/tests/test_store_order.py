@@ -79,15 +79,15 @@ def check_failover_to_a_slower_clock(role):
             print("rows of the replicas:", own_rows(fast), own_rows(slow))
 
 
-def test_failover_to_a_slower_clock():
+def test_write_order_survives_failover_to_a_slower_clock():
     check_failover_to_a_slower_clock("store")
 
 
-def test_failover_of_a_plain_host():
+def test_write_order_survives_failover_of_a_plain_host():
     check_failover_to_a_slower_clock("host")
 
 
-def test_failover_of_an_http_node():
+def test_write_order_survives_failover_of_an_http_node():
     with Cluster() as cluster:
         front, fast, slow = create_dataset(cluster, "http")
         slow.kill()
@@ -150,7 +150,7 @@ def test_an_abandoned_attempt_does_not_undo_later_writes():
     check_abandoned_attempt("store")
 
 
-def test_an_abandoned_attempt_of_a_plain_host():
+def test_an_abandoned_attempt_of_a_plain_host_does_not_undo_later_writes():
     check_abandoned_attempt("host")
 
 

@@ -153,7 +153,7 @@ static bool pull(struct pair *pair, void (*meanwhile)(struct hm_store_replica *)
 
 /* Two replicas concurrently patch different fields of a row that does not exist. The row gets
  * both fields. */
-TEST(test_both_begin_a_row)
+TEST(test_concurrent_patches_of_a_new_row_are_merged)
 {
     enum { NEVER_EXISTED, DELETED, HAS_ENDED, ENDED_AND_DELETED_BY_ONE, ONE_HAS_FORGOTTEN, WAYS };
     for (int way = 0; way < WAYS; way++) {
@@ -252,7 +252,7 @@ TEST(test_a_round_has_more_rows_than_a_push_takes)
     end_pair(&pair);
 }
 
-TEST(test_a_prolonged_row_stays)
+TEST(test_a_row_with_an_extended_ttl_does_not_expire)
 {
     struct pair pair;
     begin_pair(&pair);
@@ -267,7 +267,7 @@ TEST(test_a_prolonged_row_stays)
 }
 
 /* One replica removes a field that a second replica changed earlier. */
-TEST(test_a_removed_field_stays_away)
+TEST(test_a_removed_field_stays_removed)
 {
     struct pair pair;
     begin_pair(&pair);
@@ -326,7 +326,7 @@ TEST(test_a_long_change_is_pulled)
 /* Each start of a replica is a new writer. The previous writer's changes hold back the stable
  * time until all replicas have them. That writer is then dropped from the vector, and readers
  * that have seen it do not block. */
-TEST(test_a_writer_that_has_ended)
+TEST(test_an_ended_writer_is_dropped_from_the_vector)
 {
     const uint64_t first = HM_STORE_TIME(1000), second = HM_STORE_TIME(9000),
                    other = HM_STORE_TIME(1000) | 1, wrote = HM_STORE_TIME(5000),
@@ -350,7 +350,7 @@ TEST(test_a_writer_that_has_ended)
 /* A sole replica is listed together with a second replica again. If the sole replica has
  * received everything that the second considers stable, the list is outdated, for example after
  * a restore of the control plane. Otherwise, the sole replica's disk was rolled back. */
-TEST(test_who_copies_after_one_was_alone)
+TEST(test_the_stale_replica_copies_after_a_period_alone)
 {
     const uint64_t own = HM_STORE_TIME(1000), other = HM_STORE_TIME(1000) | 1,
                    parted = HM_STORE_TIME(5000), now = HM_STORE_TIME(2 * HM_STORE_FORGET_MS);
@@ -384,7 +384,7 @@ TEST(test_who_copies_after_one_was_alone)
 /* Replica 1 rejoins the dataset and copies replica 0, whose `stable` is later than a row of
  * replica 1. Replica 1 saves that row to a backup file if replica 0 never had it. This happens
  * when a restored record lists a machine that has given up its replica and starts empty. */
-TEST(test_a_copy_of_a_replica_that_began_empty)
+TEST(test_rows_are_backed_up_before_a_copy_of_an_empty_replica)
 {
     enum { NEVER_HAD_IT, HAS_IT, WRITER_HAS_ENDED };
     for (int kind = NEVER_HAD_IT; kind <= WRITER_HAS_ENDED; kind++) {
@@ -474,7 +474,7 @@ TEST(test_full_disk_keeps_all_or_nothing)
 
 /* The disk is full for the first message of a multi-message reply. The replica must request
  * those rows again, and must not claim to have them. */
-TEST(test_full_disk_within_an_answer)
+TEST(test_rows_are_requested_again_after_a_full_disk)
 {
     struct pair pair;
     begin_pair(&pair);
@@ -497,7 +497,7 @@ TEST(test_full_disk_within_an_answer)
 
 /* A change is pushed while it is being written. If the local disk is full, only the peers have
  * the change, and this replica pulls it from them. */
-TEST(test_full_disk_after_a_push)
+TEST(test_a_pushed_change_is_pulled_back_after_a_full_disk)
 {
     struct pair pair;
     begin_pair(&pair);
@@ -527,7 +527,7 @@ TEST(test_full_disk_after_a_push)
 /* The clock of replica 1 was ten minutes ahead, so other replicas reject its changes. Replica 1
  * copies another replica and continues with current timestamps, unless that replica also has
  * future timestamps. */
-TEST(test_a_clock_that_was_ahead)
+TEST(test_a_replica_recovers_from_a_clock_that_was_ahead)
 {
     struct pair pair;
     begin_pair(&pair);
@@ -564,7 +564,7 @@ TEST(test_a_clock_that_was_ahead)
 }
 
 /* The clock of replica 1 is four minutes slow, and a one-minute session starts there. */
-TEST(test_a_row_for_a_time_at_a_slow_clock)
+TEST(test_a_slow_clock_does_not_shorten_the_ttl_of_a_row)
 {
     struct pair pair;
     begin_pair(&pair);
@@ -601,7 +601,7 @@ static void become_odd(struct hm_store_replica *replica)
 
 /* A replica starts a full copy while an incremental reply is in flight. The incremental reply
  * must not be mistaken for the copy. */
-TEST(test_an_answer_from_before_the_copy)
+TEST(test_an_answer_from_before_the_copy_is_ignored)
 {
     struct pair pair;
     begin_pair(&pair);
@@ -630,7 +630,7 @@ static void change_list(struct hm_store_replica *replica)
 
 /* A reply to a pull from before the list changed is ignored, and is not treated as the peer's
  * complete state. */
-TEST(test_an_answer_for_another_list)
+TEST(test_an_answer_for_another_list_is_ignored)
 {
     struct pair pair;
     begin_pair(&pair);
@@ -647,7 +647,7 @@ TEST(test_an_answer_for_another_list)
 
 /* Two replicas have grown a row beyond the size limit of a reply, so a copy receives the row in
  * two replies. */
-TEST(test_a_row_in_two_answers)
+TEST(test_an_oversized_row_is_copied_in_two_answers)
 {
     struct pair pair;
     struct hm_buf json = {0};
@@ -693,7 +693,7 @@ static enum hm_status find_position(struct hm_store_replica *replica, const char
 }
 
 /* Two replicas that insert a row at the same list position generate different sort keys. */
-TEST(test_positions_in_a_list)
+TEST(test_concurrent_inserts_get_different_list_positions)
 {
     char positions[2][64];
     struct pair pair;
@@ -736,7 +736,7 @@ TEST(test_positions_in_a_list)
 
 /* After a failed commit, the only replica cannot read its file. It resumes once the file is
  * readable. */
-TEST(test_a_file_that_cannot_be_read)
+TEST(test_a_replica_resumes_once_its_file_is_readable)
 {
     struct pair pair;
     begin_pair(&pair);

@@ -11,7 +11,7 @@ from cluster import Cluster, free_ports, until
 from store_cluster import own_rows, run, three
 
 
-def test_an_image_from_when_it_had_the_only_replica():
+def test_a_disk_image_of_a_former_sole_replica_can_rejoin():
     """It is the only voter by its old log, so it goes on alone until `control rejoin`."""
     with Cluster() as cluster:
         ports = free_ports(3)

@@ -4,7 +4,7 @@ from cluster import Cluster, free_ports, until
 from store_cluster import Stream, http_request, run, three
 
 
-def test_client_that_does_not_read():
+def test_a_client_that_does_not_read_blocks_no_other_stream():
     """It holds up nobody: neither as the oldest stream of its node, nor when another one ends."""
     with Cluster() as cluster:
         ports = free_ports(3)

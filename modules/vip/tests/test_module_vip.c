@@ -389,7 +389,7 @@ static size_t holders(void)
 /* ---- tests ---- */
 
 /* The preferred machines cannot take the VIP, so the others write concurrently. */
-TEST(test_one_of_many_takes_it)
+TEST(test_only_one_of_many_candidates_takes_the_vip)
 {
     for (unsigned away = 0; away < 1u << (MACHINES - 1); away++) {
         set_up();
@@ -409,7 +409,7 @@ TEST(test_one_of_many_takes_it)
 
 /* Without a quorum, the holder keeps the VIP after a restart, because no other machine can take
  * it. */
-TEST(test_a_restart_without_a_quorum)
+TEST(test_the_holder_keeps_the_vip_after_a_restart_without_a_quorum)
 {
     for (int exists = 0; exists < 2; exists++) {
         set_up();
@@ -439,7 +439,7 @@ TEST(test_a_restart_without_a_quorum)
 
 /* Browsers connect to port 80. If nginx listens on a different port, port 80 of its machine may
  * belong to an unrelated server. */
-TEST(test_sites_want_port_80)
+TEST(test_a_vip_for_sites_requires_port_80)
 {
     const struct hm_addr vip = {.family = 4};
     const struct hm_name host = hm_name_of("w0");
@@ -457,7 +457,7 @@ TEST(test_sites_want_port_80)
     tear_down();
 }
 
-TEST(test_sites_want_an_nginx_that_is_let_in)
+TEST(test_a_vip_for_sites_requires_an_admitted_nginx)
 {
     const struct hm_addr vip = {.family = 4};
     const struct hm_name sites = hm_name_of(HM_SITES_SERVICE);
@@ -475,7 +475,7 @@ TEST(test_sites_want_an_nginx_that_is_let_in)
 
 /* The old holder has not learned that another machine has the VIP. The new holder's network
  * announcements make the old holder check the record. */
-TEST(test_a_conflict_ends_it)
+TEST(test_an_address_conflict_makes_the_old_holder_release_the_vip)
 {
     set_up();
     world.machines[0].is_late = true;
@@ -487,7 +487,7 @@ TEST(test_a_conflict_ends_it)
 }
 
 /* A virtual machine starts, and the bridge takes on its MAC address. */
-TEST(test_another_mac_address)
+TEST(test_a_changed_mac_address_is_announced)
 {
     set_up();
     run_for(7000); /* skip the initial burst of announcements */
@@ -519,7 +519,7 @@ TEST(test_a_late_command_is_corrected)
 }
 
 /* A suspected machine may still be running, in which case its kernel responds for the address. */
-TEST(test_a_suspect_keeps_it)
+TEST(test_a_suspected_holder_keeps_the_vip)
 {
     set_up();
     world.machines[0].is_suspect = true;
@@ -535,7 +535,7 @@ TEST(test_a_suspect_keeps_it)
 
 /* A process was paused for so long that another machine took the VIP. It must not take the VIP
  * back, although its stale records still list it as the holder. */
-TEST(test_a_stopped_process_returns)
+TEST(test_a_resumed_process_does_not_take_the_vip_back)
 {
     set_up();
     world.machines[0].is_suspect = world.machines[0].is_stopped = world.machines[0].is_late = true;
@@ -598,7 +598,7 @@ TEST(test_a_vip_for_sites_is_added_again)
 
 /* An operator removes or moves the VIP during a takeover. The request takes effect regardless of
  * which write commits first, and of whether the record or the reply arrives first. */
-TEST(test_requests_during_a_takeover)
+TEST(test_requests_during_a_takeover_take_effect)
 {
     for (unsigned i = 0; i < 8; i++) {
         struct machine *requested = &world.machines[4];
@@ -678,7 +678,7 @@ TEST(test_an_answer_waits_for_the_record)
     }
 }
 
-TEST(test_a_malformed_record_is_no_vip)
+TEST(test_a_malformed_record_releases_the_vip)
 {
     set_up();
     run_for(3000);

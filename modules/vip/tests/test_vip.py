@@ -44,7 +44,7 @@ def remove(node, address):
 
 
 @pytest.mark.timed
-def test_holder_fails():
+def test_the_vip_moves_when_its_holder_fails():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net, control, hosts = begin(cluster, stack)
         observer = Observer(net.bridge)
@@ -166,7 +166,7 @@ def test_holder_fails():
         falls_to_another(leave, third, 1)
 
 
-def test_cut_off():
+def test_a_partitioned_holder_keeps_the_vip_until_another_claims_it():
     """Without a control node the holder keeps the address, until another machine claims it."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net, control, hosts = begin(cluster, stack, roles="dns, host, http, vip", more=
@@ -253,7 +253,7 @@ def test_cut_off():
         assert silence < 2 and both < 0.5, (silence, both)
 
 
-def test_requests():
+def test_vip_commands_validate_and_apply_requests():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net, control, hosts = begin(cluster, stack, 2, unprivileged=["w2"])
         one, unprivileged = hosts
@@ -444,7 +444,7 @@ def test_a_holder_that_has_paused_leaves_the_provider_alone():
         assert output.read_text().count(VIP) == 1
 
 
-def test_last_host_loses_the_role():
+def test_a_control_node_reports_the_loss_of_the_last_vip_host():
     """The last host with the role loses it: no role vip is there to tell, so a control node does."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         _, control, (host,) = begin(cluster, stack, 1)
@@ -474,7 +474,7 @@ def test_last_host_loses_the_role():
         assert f"vip {VIP}: no host holds the VIP" in found and "hivemind role add vip" in found, found
 
 
-def test_a_long_name_of_the_interface():
+def test_a_long_interface_name_works():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         _, control, (host,) = begin(cluster, stack, 1)
 
@@ -517,7 +517,7 @@ def test_many_connections_are_closed_off_the_event_loop():
         until("the connections are closed", lambda: not subprocess.check_output([*host.inside, "ss", "-Htn", "src", VIP]))
 
 
-def test_forged_records():
+def test_forged_records_do_not_affect_other_addresses():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net, control, (host,) = begin(cluster, stack, 1)
         assert control.cli("vip add", VIP, "--service", "web").returncode == 0

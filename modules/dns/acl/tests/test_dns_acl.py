@@ -8,7 +8,7 @@ from dns_filter_cluster import WEB, Servers
 from dnsquery import A, NOERROR, REFUSED, lookup, query, send
 
 
-def test_acl():
+def test_acl_refuses_clients_outside_the_allowlist():
     with Cluster() as cluster:
         one = Servers(cluster, ["acl: {allow: [127.0.0.0/30], zones: [corp.internal]}"]).wait()
         server = one.servers[0]

@@ -5,7 +5,7 @@ from dns_filter_cluster import CHAOS, Servers
 from dnsquery import NOERROR, REFUSED, TXT, query, read, send
 
 
-def test_the_answering_server():
+def test_chaos_queries_identify_the_server():
     with Cluster() as cluster:
         one = Servers(cluster, ["chaos: {version: none of yours}", "nsid: {}"], ["nsid: {name: other}"]).wait()
         first, second = one.servers

@@ -39,7 +39,7 @@ static const char *answer_cookie(const char *secret, const char *cookie,
 
 /* The test vectors of RFC 9018, appendix A. Cookies must interoperate with other servers and
  * implementations. */
-TEST(test_cookies_of_the_rfc)
+TEST(test_cookies_match_the_rfc_9018_vectors)
 {
     static const char secret[] = "e5e973e5a6b2a43f48e7dc849e37bfcf";
     static const char first[] = "2464c4abcf10c957010000005cf79f111f8130c3eee29480";

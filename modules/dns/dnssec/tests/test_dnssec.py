@@ -122,7 +122,7 @@ def test_secondaries_get_signatures():
 
 
 @pytest.mark.needs("unbound")
-def test_zones_below():
+def test_the_chain_of_trust_extends_to_subzones():
     """The chain of trust leads into a signed zone below; one that is not signed is known to be so."""
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         node, server, ds = start(cluster, f"{{name: safe.{ZONE}, dnssec: {{}}}}", f"{{name: open.{ZONE}}}")
@@ -149,7 +149,7 @@ def test_zones_below():
 
 
 @pytest.mark.needs("unbound")
-def test_another_key():
+def test_the_zone_stays_valid_during_key_rollovers():
     """Keys are replaced: by a command, and by their age in a zone whose parent is signed here, too. Time is made to pass,
     and all that unbound asks meanwhile is proved."""
     below = f"safe.{ZONE}"
@@ -194,7 +194,7 @@ def test_another_key():
 
 
 @pytest.mark.needs("unbound")
-def test_key_of_another_operator():
+def test_an_external_key_is_published_beside_the_zone_key():
     """It stands beside the zone's own for everybody, and what the own key signs is proved with either of them there."""
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         node, server, ds = start(cluster)
@@ -219,7 +219,7 @@ def test_key_of_another_operator():
 
 
 @pytest.mark.needs("unbound")
-def test_key_of_another_server():
+def test_an_imported_key_keeps_the_ds_record_valid():
     """A signed zone moves here with its key, so that the DS record at its parent stays good."""
     program = shutil.which("dnssec-keygen", path=PATH)
     if not program:
@@ -352,7 +352,7 @@ def test_a_rollover_waits_for_the_new_ds_record():
 
 
 @pytest.mark.needs("unbound", "delv")
-def test_compact_denial():
+def test_compact_denial_validates_and_hides_names():
     """Validators believe that names are not there, and nobody learns which ones are. A flood of such questions is
     sent to TCP."""
     settings = "{denial: compact}"
@@ -402,7 +402,7 @@ def delv(server, ds, name, kind):
 
 
 @pytest.mark.needs("ptrace")
-def test_a_library_for_p256_alone():
+def test_gnutls_is_loaded_only_for_p256():
     """Ed25519 needs no GnuTLS, which takes some MiB."""
     for dnssec in "{}", "{algorithm: ecdsap256sha256}":
         with Cluster() as cluster:
@@ -412,7 +412,7 @@ def test_a_library_for_p256_alone():
 
 
 @pytest.mark.needs("unbound", "delv")
-def test_p256():
+def test_a_p256_zone_validates():
     """A zone with an ECDSA key is believed, too. Its algorithm changes by a time without a DS record alone."""
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         node, server, ds = start(cluster, dnssec="{algorithm: ecdsap256sha256}")
@@ -464,7 +464,7 @@ def test_all_servers_sign_alike():
             until("both have the same", lambda n=name, k=kind: signatures(dns, n, k) == signatures(server[1], n, k))
 
 
-def test_ds_is_of_the_zone():
+def test_ds_records_are_printed_only_for_the_requested_zone():
     """A record that somebody else's zone would get, or none that exists, is no answer."""
     with Cluster() as cluster:
         node, _, _ = start(cluster, "{name: open.example}")
@@ -482,7 +482,7 @@ def counts_from(port):
     return next((int(record.split()[8][:4]) for record in signatures(port, "ns1", "A") if " rrsig " in record), None)
 
 
-def test_wrong_clocks():
+def test_a_period_from_a_wrong_clock_is_replaced():
     """A period that a wrong clock has made is found and replaced, and the clock of one node makes none."""
     with Cluster() as cluster:
         wrong, right = cluster.dir / "wrong", cluster.dir / "right"
@@ -513,7 +513,7 @@ def test_wrong_clocks():
         assert counts_from(server[1]) in (year, year + 1)
 
 
-def test_lost_keys():
+def test_lost_keys_are_reported_and_can_be_replaced():
     """A server that cannot sign any more says so, and there is a way out."""
     with Cluster() as cluster:
         node, server, ds = start(cluster)

@@ -80,7 +80,7 @@ static void roll(enum hm_dnssec_algorithm algorithm)
     assert_memory_equal(keys.keys[0], new, sizeof new);
 }
 
-TEST(test_a_rollover_is_never_noticed)
+TEST(test_validation_never_fails_during_a_rollover)
 {
     roll(HM_DNSSEC_ED25519);
     roll(HM_DNSSEC_ECDSAP256SHA256);

@@ -46,7 +46,7 @@ class Capture:
         return found
 
 
-def test_receivers_of_debian():
+def test_standard_receivers_get_every_message():
     """By a Unix socket and by TCP: what is asked while the receiver is away waits for the next one, and nothing is
     lost when the node ends."""
     with Cluster() as cluster:
@@ -82,7 +82,7 @@ def control(kind, content=CONTENT):
     return struct.pack("!5I", 0, 12 + len(content), kind, 1, len(content)) + content
 
 
-def test_receivers_at_fault():
+def test_faulty_receivers_do_not_block_queries():
     """One says nonsense, the next one reads nothing: all queries are answered, and the log tells."""
     with Cluster() as cluster, socket.socket(socket.AF_UNIX) as listener:
         path = str(cluster.dir / "tap.sock")

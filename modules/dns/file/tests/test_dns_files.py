@@ -12,7 +12,7 @@ from dnsquery import A, NOERROR, NXDOMAIN, lookup, serial
 from sample_zone_files import FILE, write_files
 
 
-def test_file_is_a_source():
+def test_a_zone_file_is_served_by_all_nodes_and_reloaded_atomically():
     """The content of a file on one node is answered by all; a reload replaces it as a whole; a broken file changes
     nothing; another node with other content does not either."""
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-zone-") as folder:
@@ -80,7 +80,7 @@ def test_file_is_a_source():
             assert not addresses(server, "new")
 
 
-def test_files_of_other_servers():
+def test_zone_files_of_other_servers_are_loaded_safely():
     """Zones with names that no host has, $GENERATE, and more delegations than a department has. Who may edit a zone file
     alone learns nothing of other files by $INCLUDE, and cannot stop the node."""
     control, dns = free_ports(2)
@@ -117,7 +117,7 @@ def test_files_of_other_servers():
         assert cluster.key.read_text().strip()[:16] not in node.log.read_text()
 
 
-def test_many_zones():
+def test_status_handles_many_zones_with_problems():
     """More than a status has lines for, and each with a problem."""
     control, dns = free_ports(2)
     with Cluster() as cluster:
@@ -170,7 +170,7 @@ def test_reload_adds_zones():
         until("the others are answered", lambda: all([is_answered(i) for i in range(40)]))
 
 
-def test_one_broken_file():
+def test_a_broken_file_does_not_block_other_zones():
     """A node starts with it, and the files of other zones are committed."""
     control, dns = free_ports(2)
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-zone-") as folder:

@@ -82,7 +82,7 @@ static void expect(const char *file, const char *other, const char *records, con
     expect_of((struct files){.zone = file, .other = other}, records, findings, 0);
 }
 
-TEST(test_records)
+TEST(test_records_are_parsed_as_in_bind)
 {
     expect("$TTL 1h30m\n"
            "@ IN SOA ns1 host.example. ( ; the serial follows\n"
@@ -140,14 +140,14 @@ TEST(test_records)
 #endif
 }
 
-TEST(test_a_default_ttl_is_one)
+TEST(test_a_default_ttl_is_capped_at_the_maximum)
 {
     expect("@ SOA a b 1 2 3 4 4294967295\n", NULL,
            "1 corp.internal 2147483647 SOA a.corp.internal. b.corp.internal. 1 2 3 4 4294967295\n",
            "");
 }
 
-TEST(test_include)
+TEST(test_include_directives_are_followed)
 {
     expect("$TTL 60\na A 10.0.0.1\n$INCLUDE sub/other inner ; beside this file\n  A 10.0.0.4\nb A "
            "10.0.0.5\n",
@@ -164,7 +164,7 @@ TEST(test_include)
 }
 
 /* A user who can only edit a zone file must not be able to keep the node busy. */
-TEST(test_reading_ends)
+TEST(test_the_work_of_reading_a_file_is_bounded)
 {
     struct hm_buf text = {0};
     while (text.size < 34u << 20) {
@@ -204,7 +204,7 @@ TEST(test_reading_ends)
 
 /* A user who can edit one zone file must not be able to publish files that only other users can
  * read. */
-TEST(test_include_of_private_files)
+TEST(test_private_files_cannot_be_included)
 {
     static const struct {
         struct stat zone, other;
@@ -255,7 +255,7 @@ TEST(test_no_pipe_is_opened)
 
 /* The owner of a zone file's directory could replace the file with a link to another user's
  * file. */
-TEST(test_links_to_private_files)
+TEST(test_links_to_private_files_are_rejected)
 {
     enum { USER = 65534 };
     /* Not in /tmp itself: fs.protected_symlinks, which Debian sets, forbids to follow such links
@@ -288,7 +288,7 @@ TEST(test_links_to_private_files)
     rmdir(directory);
 }
 
-TEST(test_findings)
+TEST(test_syntax_errors_are_reported_with_their_position)
 {
     expect(" A 10.0.0.1\n"
            "a A 10.0.0.1\n"
@@ -323,7 +323,7 @@ TEST(test_findings)
 }
 
 /* Generic data without a length is not mistaken for empty data. */
-TEST(test_data_without_a_length)
+TEST(test_generic_data_without_a_length_is_rejected)
 {
     expect("$TTL 60\na TYPE65280 \\# 0a0b\nb TYPE65280 \\# x\nc TYPE65280 \\# 0\n", NULL,
            "4 c.corp.internal 60 TYPE65280 \\# 0 \n", NULL);
@@ -370,7 +370,7 @@ TEST(test_findings_quote_no_secret)
 }
 
 /* The expected records are the output of named-compilezone 9.18 for the same lines. */
-TEST(test_generate)
+TEST(test_generate_expands_as_in_bind)
 {
     expect("$TTL 60\n"
            "a A 10.0.0.1\n"
@@ -419,7 +419,7 @@ TEST(test_generate)
 }
 
 /* CAA records, as named-checkzone and nsd-checkzone accept them. */
-TEST(test_certificate_authorities)
+TEST(test_caa_records_are_parsed_as_in_bind_and_nsd)
 {
     expect("$TTL 60\n"
            "@ CAA 0 issue ca.example\n"
@@ -437,7 +437,7 @@ TEST(test_certificate_authorities)
 }
 
 /* Tests which records of a file are loaded into the zone. */
-TEST(test_content)
+TEST(test_only_valid_zone_records_are_loaded)
 {
     static const char zone[] = "\xef\xbb\xbf$TTL 4w\n"
                                "corp.internal SOA ns1 host 2024010101 1 1 1 1\n"

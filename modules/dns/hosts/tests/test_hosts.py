@@ -38,7 +38,7 @@ dns:
     return node, server, path
 
 
-def test_answers():
+def test_names_in_the_hosts_file_resolve():
     with Cluster() as cluster:
         many = "".join(f"10.1.0.{i} many.lan\n" for i in range(1, 61))
         _, server, _ = start_server(cluster, f"10.0.0.5 {NAS} nas\nfd00::5 {NAS}\n10.0.0.6 mail.corp.internal\n{many}")
@@ -88,7 +88,7 @@ def test_filters_and_signed_zones_take_precedence():
               lambda: lookup(server, "nas.signed.internal", A, source="127.0.0.1") == (NXDOMAIN, []))
 
 
-def test_reload_while_answering():
+def test_a_reload_interrupts_no_query():
     with Cluster() as cluster:
         node, server, path = start_server(cluster, f"10.0.0.1 {NAS}\n")
         stop, answers = threading.Event(), []

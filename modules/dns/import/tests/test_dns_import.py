@@ -39,7 +39,7 @@ def test_import_answers_as_nsd():
 
 
 @pytest.mark.needs("nsd")
-def test_import_by_transfer():
+def test_a_zone_is_imported_by_transfer():
     """From a server that allows it; one that does not is understood."""
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-nsd-") as folder:
         directory = pathlib.Path(folder)
@@ -74,7 +74,7 @@ def test_import_by_transfer():
             nsd.stop()
 
 
-def test_import_changes():
+def test_repeated_imports_merge_or_replace_records():
     """Again, with others there, in place of them, and what is refused."""
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-zone-") as folder:
         (node,), (server,) = start(cluster)
@@ -134,7 +134,7 @@ def test_import_changes():
             assert "contains no records for zone" in imports("--replace", code=2)
 
 
-def test_export_is_loaded():
+def test_other_servers_load_an_export():
     """What the cluster has and what was added, as other servers read it."""
     checkers = [[tool, *options, ZONE] for tool, *options in (["named-checkzone"], ["nsd-checkzone"], ["kzonecheck", "-o"])
                 if shutil.which(tool, path=PATH)]
@@ -214,7 +214,7 @@ mail A 10.0.0.6
         assert "at the zone apex" in node.cli("dns add", ZONE, "@", 60, "DNAME", "other.example.").stderr
 
 
-def test_warning_for_records_that_leave_the_zone():
+def test_import_warns_of_records_that_leave_the_zone():
     """dnsmasq cannot resolve them, so the commands name a resolver that can."""
     with Cluster() as cluster:
         (node,), _ = start(cluster)

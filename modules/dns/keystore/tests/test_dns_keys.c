@@ -57,7 +57,7 @@ static bool holds(struct hm_bytes bytes, const char *text)
 }
 
 /* First the secret's fingerprint is committed, and then the key, encrypted with the secret. */
-TEST(test_first_key)
+TEST(test_the_secret_is_committed_before_the_first_key)
 {
     struct running running = {0};
     start_node(&running);
@@ -111,7 +111,7 @@ static void reply_with_secret(struct running *running, const uint8_t secret[32])
                          &(struct hm_reply){.status = HM_OK, .body = {sealed, sizeof sealed}});
 }
 
-TEST(test_the_vectors_of_the_specification)
+TEST(test_key_encryption_matches_the_specification_vectors)
 {
     struct running running = {0};
     uint8_t plain[HM_DNS_KEY_BYTES_MAX];
@@ -127,7 +127,7 @@ TEST(test_the_vectors_of_the_specification)
 }
 
 /* Another node's secret is committed first. This node fetches that secret and discards its own. */
-TEST(test_two_secrets)
+TEST(test_the_first_committed_secret_wins)
 {
     struct running running = {0};
     uint8_t other[32] = "another node's secret, of 32 byt";
@@ -168,7 +168,7 @@ static bool is_replaced(struct running *running, enum hm_status status)
 
 /* A node that is busy, or does not know the requester yet, may still have the secret. The secret
  * is replaced only if all nodes report that they lack it. */
-TEST(test_lost_secret)
+TEST(test_a_secret_is_replaced_only_if_every_node_lacks_it)
 {
     struct running running = {0};
     start_node(&running);
@@ -191,7 +191,7 @@ static void request_secret(struct running *running, uint8_t from, const uint8_t 
 }
 
 /* Only members with role dns get the secret. */
-TEST(test_recipients_of_the_secret)
+TEST(test_only_dns_members_receive_the_secret)
 {
     struct running running = {0};
     uint8_t lock[crypto_box_PUBLICKEYBYTES];

@@ -9,7 +9,7 @@ from dns_filter_cluster import WEB, Servers
 from dnsquery import A, NXDOMAIN, TXT, lookup, query, send
 
 
-def test_log():
+def test_queries_are_logged():
     with Cluster() as cluster:
         one = Servers(cluster, ["acl: {deny: [127.0.0.9/32], action: drop}", "log: {}"]).wait()
         node, server = one.nodes[0], one.servers[0]

@@ -5,7 +5,7 @@ from dns_filter_cluster import NSID, WEB, Servers
 from dnsquery import A, options, query, send
 
 
-def test_nsid():
+def test_nsid_identifies_the_server():
     with Cluster() as cluster:
         one = Servers(cluster, ["nsid: {}"], ["nsid: {name: other}"]).wait()
         assert [options(send(server, query(WEB, A, options={NSID: b""}))) for server in one.servers] == [

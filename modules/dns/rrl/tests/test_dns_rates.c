@@ -14,7 +14,7 @@ void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const cha
 }
 
 /* Rate limits are independent for each network and for each kind of response. */
-TEST(test_rates_by_network_and_kind)
+TEST(test_rates_are_limited_per_network_and_response_kind)
 {
     struct hm_conf_errors errors = {0};
     struct hm_conf *conf;

@@ -5,7 +5,7 @@ from dns_filter_cluster import COOKIE, NSID, WEB, Servers, flood
 from dnsquery import A, FORMERR, NOERROR, lookup, options, query, send
 
 
-def test_rrl_and_cookies():
+def test_rrl_limits_spoofed_floods_but_not_clients_with_cookies():
     """A flood whose addresses are forged gets no more bytes than it sends, and none of its answers
     beyond the limit is longer than the question. Who has a cookie has no limit, at any server."""
     with Cluster() as cluster:

@@ -98,7 +98,7 @@ static void expect_same(const struct hm_dns_image *image, const struct hm_dns_im
 }
 
 /* Incremental changes produce the same zone, however they are split into messages. */
-TEST(test_changes)
+TEST(test_incremental_changes_apply_across_any_message_split)
 {
     static const struct {
         const char *before, *changes, *after;
@@ -140,7 +140,7 @@ TEST(test_changes)
 
 /* Changes that do not apply to the current zone are rejected, so that the secondary falls back
  * to a full transfer. */
-TEST(test_wrong_changes)
+TEST(test_inapplicable_changes_are_rejected)
 {
     static const char *const cases[] = {
         /* The changes start at a different serial. */
@@ -162,7 +162,7 @@ TEST(test_wrong_changes)
 }
 
 /* A full transfer drops out-of-zone records and duplicates. */
-TEST(test_full_transfer)
+TEST(test_a_full_transfer_drops_foreign_and_duplicate_records)
 {
     struct hm_dns_image *plain = take(NULL, SOA(1) ZONE "b.a. 30 IN A 10.0.0.2\n" SOA(1), 0);
     struct hm_dns_image *image = take(
@@ -176,7 +176,7 @@ TEST(test_full_transfer)
 }
 
 /* A zone survives a round trip to disk, and a truncated file is rejected. */
-TEST(test_disk)
+TEST(test_a_zone_round_trips_to_disk)
 {
     struct hm_buf bytes = {0};
     struct hm_dns_image *image =

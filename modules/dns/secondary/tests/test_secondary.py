@@ -253,19 +253,19 @@ def follow(kind):
                              text, re.M), text
 
 
-def test_nsd():
+def test_a_secondary_follows_nsd():
     follow(Nsd)
 
 
-def test_knot():
+def test_a_secondary_follows_knot():
     follow(Knot)
 
 
-def test_bind():
+def test_a_secondary_follows_bind():
     follow(Bind)
 
 
-def test_primary_dies():
+def test_a_zone_fails_over_between_primaries_and_then_expires():
     """The second one is asked then. When none is left, the zone expires, also for a node that starts later; and it is
     there again with the primary."""
     with Cluster() as cluster:
@@ -320,7 +320,7 @@ def test_primary_dies():
             assert until("it is answered after a restart", lambda: serial(server, ZONE)) == 4, "as of a minute ago"
 
 
-def test_what_is_wrong_with_a_primary():
+def test_primary_errors_are_reported_with_their_reason():
     """Each refusal is told with its reason, and logged when that is another one."""
     with Cluster() as cluster:
         port, dns, control = free_ports(3)
@@ -373,7 +373,7 @@ dns:
             assert node.logged(f'"127.0.0.1:{port}: ') and word in node.log.read_text(), word
 
 
-def test_two_primaries():
+def test_the_primary_with_the_newest_serial_is_used():
     """The one with the newest version counts, also when another answers first. None of them tells of its change."""
     with Cluster() as cluster:
         ports = free_ports(2)
@@ -399,7 +399,7 @@ def test_two_primaries():
             until("it is the cluster's, without a gap", is_own)
 
 
-def test_primary_is_permanently_lost():
+def test_a_secondary_zone_becomes_primary_without_losing_records():
     """A reload with other sources loses no record of the copy: it waits until these are the zone's own."""
     with Cluster() as cluster:
         port = free_ports(1)[0]
@@ -427,7 +427,7 @@ def test_primary_is_permanently_lost():
             until("it is the cluster's, without a gap", lambda at=server: is_own(at))
 
 
-def test_serial_decreases():
+def test_a_lower_serial_is_accepted_at_expiry_or_by_command():
     """The zone is taken as the primary has it when it would expire, without a gap, or at once by command."""
     with Cluster() as cluster:
         port = free_ports(1)[0]
@@ -503,25 +503,25 @@ def simplified_proof(reply):
     return status, flags, answer, authority
 
 
-def test_signed():
+def test_a_zone_signed_with_nsec_validates():
     follow_signed("nsec3: off")
 
 
-def test_signed_with_hashes():
+def test_a_zone_signed_with_nsec3_validates():
     follow_signed("nsec3: on\n    nsec3-iterations: 0\n    nsec3-salt-length: 0")
 
 
-def test_signed_with_opt_out():
+def test_a_zone_signed_with_nsec3_opt_out_validates():
     """Where a name is not there, there may be a zone that is not signed."""
     follow_signed("nsec3: on\n    nsec3-iterations: 10\n    nsec3-salt-length: 8\n    nsec3-opt-out: on", proved=False)
 
 
-def test_signed_with_too_many_hashes():
+def test_a_zone_with_too_many_nsec3_iterations_is_treated_as_unsigned():
     """Nobody makes so many: resolvers believe the answers as those of a zone that is not signed."""
     follow_signed("nsec3: on\n    nsec3-iterations: 200", proved=False, alike=False)
 
 
-def test_settings():
+def test_invalid_settings_are_reported_with_their_position():
     """What cannot be is told with its place."""
     with Cluster() as cluster:
         path = cluster.dir / "node.yaml"

@@ -6,7 +6,7 @@
 #include "tests/unit/dns/dns_test_zone.h"
 
 /* A slow secondary cannot use up all transfer slots. */
-TEST(test_a_client_has_a_share_of_transfers)
+TEST(test_one_client_cannot_use_all_transfer_slots)
 {
     static const uint8_t query[] = "\0\1\0\0\0\1\0\0\0\0\0\0\4corp\10internal\0\0\374\0\1";
     static uint8_t out[HM_DNS_TCP_MAX];
@@ -54,7 +54,7 @@ static bool may_transfer_reverse(struct running *running, uint8_t host)
 
 /* Two zones have separate secondaries. Only the secondaries of the zone that owns a reverse zone
  * can transfer it and are notified. */
-TEST(test_a_reverse_zone_moves)
+TEST(test_a_reverse_zone_uses_the_secondaries_of_its_owner)
 {
     static const char *const zones[] = {"corp.internal", "lab.internal"};
     /* Two for the zone, then two for the reverse zone. */
@@ -95,7 +95,7 @@ TEST(test_a_reverse_zone_moves)
 
 /* Each change restarts the NOTIFY attempts, but a secondary that never responds must still be
  * reported. The secondary's address is unroutable. */
-TEST(test_an_unresponsive_secondary_of_a_busy_zone)
+TEST(test_an_unresponsive_secondary_of_a_busy_zone_is_reported)
 {
     struct running running = {0};
     start_zone(&running, ", transfer: {to: ['fd00::9']}");

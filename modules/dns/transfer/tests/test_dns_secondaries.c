@@ -43,7 +43,7 @@ static struct hm_dns_name name_of(const char *text)
 }
 
 /* Any of several keys is accepted. The keys after the first are stored in a separate option. */
-TEST(test_several_keys)
+TEST(test_any_of_several_keys_is_accepted)
 {
     static const char text[] = "transfer: {tsig: [ns2, k8s, third]}";
     struct hm_conf_errors errors = {0};
@@ -70,7 +70,7 @@ TEST(test_several_keys)
     hm_buf_fini(&more);
 }
 
-TEST(test_from_a_file)
+TEST(test_transfer_settings_are_parsed)
 {
     struct hm_dns_secondaries read;
     struct hm_buf value =
@@ -96,7 +96,7 @@ TEST(test_from_a_file)
 }
 
 /* Equivalent files encode to the same bytes on all nodes. */
-TEST(test_same_bytes)
+TEST(test_equivalent_settings_encode_identically)
 {
     struct hm_buf value = value_of("transfer: {to: [10.0.1.0/24, 10.0.0.53]}", NULL);
     static const char *const same[] = {
@@ -114,7 +114,7 @@ TEST(test_same_bytes)
     hm_buf_fini(&value);
 }
 
-TEST(test_refused)
+TEST(test_invalid_transfer_settings_are_rejected)
 {
     static const struct {
         const char *text;

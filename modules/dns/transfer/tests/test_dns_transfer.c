@@ -192,7 +192,7 @@ static void expect_same(ldns_rr_list *a, ldns_rr_list *b)
 
 /* ---- tests ---- */
 
-TEST(test_whole_zone)
+TEST(test_axfr_sends_the_whole_zone)
 {
     struct hm_dns_image *image = empty_zone(6);
     change_name(&image, 7, "web.corp.internal", 2, 5);
@@ -212,7 +212,7 @@ TEST(test_whole_zone)
     hm_dns_image_release(image);
 }
 
-TEST(test_many_messages)
+TEST(test_a_large_zone_spans_many_messages)
 {
     struct hm_dns_image *image = empty_zone(1);
     size_t names = 3000;
@@ -229,7 +229,7 @@ TEST(test_many_messages)
     hm_dns_image_release(image);
 }
 
-TEST(test_differences)
+TEST(test_ixfr_sends_the_differences_between_versions)
 {
     enum { VERSIONS = 120, NAMES = 40 };
     struct hm_dns_image *versions[VERSIONS];
@@ -260,7 +260,7 @@ TEST(test_differences)
     }
 }
 
-TEST(test_nothing_new)
+TEST(test_ixfr_of_a_current_serial_sends_only_the_soa)
 {
     struct hm_dns_image *image = empty_zone(6);
     change_name(&image, 7, "web.corp.internal", 2, 5);
@@ -273,7 +273,7 @@ TEST(test_nothing_new)
 
 /* Records that do not fit into a message continue in the next message. A record that fits into
  * no message aborts the transfer. */
-TEST(test_small_messages)
+TEST(test_records_continue_in_the_next_message)
 {
     uint8_t out[HM_DNS_UDP_MIN];
     struct hm_dns_image *image = empty_zone(6);
@@ -307,7 +307,7 @@ static bool find_key(void *context, const struct hm_dns_name *name, struct hm_dn
 }
 
 /* Each message has its signature, which covers the one before. */
-TEST(test_signed)
+TEST(test_each_message_signature_covers_the_previous_one)
 {
     static uint8_t message[HM_DNS_TCP_MAX];
     struct hm_dns_tsig_key key = {.name = dns_name("ns2"), .secret = "secret", .secret_size = 6};

@@ -229,7 +229,7 @@ def change(node, number):
     assert done.returncode == 0 or "committed, but not yet served by all" in done.stderr, done.stderr
 
 
-def test_secondaries():
+def test_secondaries_receive_changes_by_ixfr():
     """After each change they have our records, by IXFR; after a start a server may give each the whole zone once."""
     kinds = [Nsd, Knot, Bind, PowerDns]
     require(*[kind.program for kind in kinds])
@@ -273,7 +273,7 @@ def test_secondaries():
             assert once or (number >= 7 and primaries.full_transfers() <= 2 * len(kinds)), (number, primaries.full_transfers())
 
 
-def test_access_control():
+def test_transfers_require_an_allowed_address_and_key():
     """The address and the key; reverse zones as their zone; and what people see of it."""
     with Cluster() as cluster:
         primaries = Primaries(cluster, [], count=1)
@@ -342,7 +342,7 @@ def test_access_control():
         until("who is no secondary any more is not listed", lambda: f"dns.transfer.{ZONE}.127.0.0.1" not in node.facts())
 
 
-def test_notified_by_command():
+def test_the_notify_command_notifies_from_every_server():
     """A secondary that knows all is told again, by every server."""
     with Cluster() as cluster, socket.socket(type=socket.SOCK_DGRAM) as secondary:
         secondary.bind(("127.0.0.1", 0))
@@ -369,7 +369,7 @@ def test_notified_by_command():
         assert primaries.nodes[0].cli("dns notify", "other.internal").returncode == 3
 
 
-def test_many_secondaries():
+def test_the_last_transfer_of_many_secondaries_is_remembered():
     """The last transfer to each of them is remembered, or `hivemind doctor` would say that it takes no changes."""
     with Cluster() as cluster:
         own, port = free_ports(2)
@@ -382,7 +382,7 @@ def test_many_secondaries():
         assert len(node.json("dns zones")[0]["transfers"]) == 100
 
 
-def test_several_keys():
+def test_secondaries_can_use_different_keys():
     """Each has one of its own; what is signed with the first key a secondary may refuse, and gets the next."""
     with Cluster() as cluster, socket.socket(type=socket.SOCK_DGRAM) as secondary:
         secondary.bind(("127.0.0.1", 0))
@@ -413,7 +413,7 @@ dns:
         assert done.returncode == 1 and f"`transfer` of zone {ZONE} uses key k8s" in done.stderr, done
 
 
-def test_soa_and_long_differences():
+def test_soa_follows_the_settings_and_a_long_ixfr_becomes_axfr():
     """The SOA record is as the settings say; and whoever asks for more changes than the zone is long gets the zone."""
     with Cluster() as cluster:
         port, dns = free_ports(2)
@@ -457,7 +457,7 @@ dns:
         assert done.returncode != 0 and "longer than refresh plus retry" in done.stderr, done
 
 
-def test_after_a_standstill():
+def test_a_server_transfers_its_zone_right_after_a_pause():
     """A DNS server that was removed, because its machine stood still, transfers the zone as soon as it is back."""
     control, port, dns = free_ports(3)
     with Cluster() as cluster:

@@ -25,7 +25,7 @@ def replace(node, secret=None):
     node.start()
 
 
-def test_every_server_knows_a_key():
+def test_a_key_reaches_every_server():
     """Whichever node was asked to add it; after restarts, on a new server, and on one that lost its disk."""
     with Cluster() as cluster:
         servers = Servers(cluster, 2)
@@ -72,7 +72,7 @@ def test_every_server_knows_a_key():
         assert control.cli("dns key remove", "ns2").returncode == 3
 
 
-def test_two_first_keys_at_once():
+def test_concurrent_first_keys_share_one_secret():
     """Both servers make a secret; one of them counts."""
     with Cluster() as cluster:
         servers = Servers(cluster, 2)
@@ -86,7 +86,7 @@ def test_two_first_keys_at_once():
                 until(f"{node.name} accepts {key}", lambda n=node, k=key: servers.accepts(n, k))
 
 
-def test_commands_of_two_words():
+def test_key_subcommands_are_completed():
     with Cluster() as cluster:
         node = Servers(cluster, 1).dns[0]
         add(node, "ns2")
@@ -98,7 +98,7 @@ def test_commands_of_two_words():
         assert done.returncode == 2 and "did you mean 'key add'" in done.stderr, done
 
 
-def test_all_servers_are_replaced():
+def test_unreadable_keys_are_reported_after_all_servers_are_replaced():
     """Nobody can read the keys any more: that is said, and so is the way out."""
     with Cluster() as cluster:
         servers = Servers(cluster, 1)

@@ -111,7 +111,7 @@ static void write_batch(struct fixture *fixture)
     assert_int_equal(decide(running), HM_OK);
 }
 
-TEST(test_several_updates_of_one_name, set_up, tear_down)
+TEST(test_updates_of_one_name_are_combined, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     assert_int_equal(add(fixture, "all", "a.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_ACCEPTED);
@@ -135,7 +135,7 @@ TEST(test_several_updates_of_one_name, set_up, tear_down)
     assert_int_equal(fixture->rcode, HM_DNS_YXDOMAIN);
 }
 
-TEST(test_grants, set_up, tear_down)
+TEST(test_grants_limit_the_names_that_a_key_may_change, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     static const struct {
@@ -162,7 +162,7 @@ TEST(test_grants, set_up, tear_down)
 
 /* A write holds at most 250 names. Further updates wait for the next write, and a single update
  * with more names is refused. */
-TEST(test_limits, set_up, tear_down)
+TEST(test_a_write_holds_at_most_250_names, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_dns_update_record changes[251];
@@ -198,7 +198,7 @@ TEST(test_limits, set_up, tear_down)
 }
 
 /* A key that fills the zone with names still leaves capacity for `dns add`. */
-TEST(test_space_for_others, set_up, tear_down)
+TEST(test_updates_leave_capacity_for_manual_records, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct running *running = &fixture->running;
@@ -227,7 +227,7 @@ TEST(test_space_for_others, set_up, tear_down)
 }
 
 /* After a conflict, the contested name is written separately from other names. */
-TEST(test_conflicts, set_up, tear_down)
+TEST(test_a_contested_name_is_written_separately, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     const struct hm_records *records = hm_module_records(&fixture->running.ctx);
@@ -284,7 +284,7 @@ static void write_signatures(struct fixture *fixture, uint64_t second, unsigned 
 }
 
 /* The signatures of completed updates are stored with their rcodes, and expire with age. */
-TEST(test_signatures, set_up, tear_down)
+TEST(test_update_signatures_are_stored_and_expire, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     const struct hm_records *records = hm_module_records(&fixture->running.ctx);

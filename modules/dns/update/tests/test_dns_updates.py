@@ -42,7 +42,7 @@ def test_clients_update_any_server():
             assert servers.query(other, name, "TXT") == []
 
 
-def test_what_keys_may_change():
+def test_keys_change_only_the_names_that_they_are_granted():
     """By the grants of each key; what the cluster supplies stays, and challenges stand below it."""
     with Cluster() as cluster:
         servers = Updated(cluster, 1)
@@ -84,7 +84,7 @@ def test_what_keys_may_change():
             assert servers.update(node, "acme", "local 127.0.0.4", f"prereq {condition}") == code
 
 
-def test_names_of_addresses():
+def test_ptr_records_can_be_added_to_reverse_zones():
     """PTR records in the networks of `reverse`: by UPDATE, command and import, beside those of the cluster's hosts."""
     with Cluster() as cluster:
         servers = Updated(cluster, 2, ", reverse: [127.0.0.0/24, 'fd00::/64'], transfer: {to: [127.0.0.1]}")
@@ -155,7 +155,7 @@ def test_a_repeated_update_is_done_once():
         gone("once")
 
 
-def test_many_at_once():
+def test_concurrent_updates_on_two_servers_all_apply():
     """Two servers get updates of the same names over one connection each: all are done, in shared writes, and
     another one with a prerequisite is done once."""
     with Cluster() as cluster:
@@ -182,7 +182,7 @@ def test_many_at_once():
             assert len(servers.query(node, "first", "A")) == 1
 
 
-def test_long_updates():
+def test_long_updates_are_accepted_over_tcp():
     """Over TCP they may be longer than a query; another message of that size ends the connection."""
     with Cluster() as cluster:
         servers = Updated(cluster, 1)
@@ -194,7 +194,7 @@ def test_long_updates():
         assert dnsupdate.send_update(server, update[:2] + bytes(2) + update[4:], tcp=True) is None
 
 
-def test_without_a_quorum():
+def test_an_update_without_a_quorum_fails_and_is_not_applied_later():
     """SERVFAIL, and the update does not appear later."""
     with Cluster() as cluster:
         servers = Updated(cluster, 1)
@@ -432,7 +432,7 @@ def answered(server, name, kind):
 
 
 @pytest.mark.needs("knotd", "named")
-def test_as_bind_and_knot_do():
+def test_update_responses_match_bind_and_knot():
     """Every difference is mended or explained."""
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-peers-") as directory, \
             contextlib.ExitStack() as stack:
