@@ -415,7 +415,7 @@ def begin_in_a_cloud(cluster, stack):
     return control, host, phase, output
 
 
-def test_a_restarted_holder_leaves_the_provider_alone_until_it_has_records():
+def test_a_restarted_holder_calls_no_provider_until_it_has_records():
     """Another host may have the VIP by now, and this one may be revoked."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         control, host, phase, output = begin_in_a_cloud(cluster, stack)
@@ -430,7 +430,7 @@ def test_a_restarted_holder_leaves_the_provider_alone_until_it_has_records():
         assert "alone" not in output.read_text()
 
 
-def test_a_holder_that_has_paused_leaves_the_provider_alone():
+def test_a_holder_that_has_paused_does_not_call_the_provider():
     """Runs for pauses came later and later, so also when the machine was cut off, and another one had the VIP."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         control, host, _, output = begin_in_a_cloud(cluster, stack)

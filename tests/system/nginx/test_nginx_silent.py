@@ -147,7 +147,7 @@ def test_requests_return_immediately_to_a_recovered_machine(nginx, machines):
     assert time.monotonic() - back < 3, f"after {time.monotonic() - back:.1f} s"
 
 
-def test_requests_leave_a_suspect_machine_only_if_it_is_silent(nginx, machines):
+def test_requests_leave_a_suspect_machine_only_if_it_is_unresponsive(nginx, machines):
     well, ill = machines
     nginx.stop()
     nginx.write(CONFIG.replace("hivemind vhost=$host", "hivemind vhost=$host close=unresponsive"))

@@ -139,7 +139,7 @@ def run_doctor(node):
     return " ".join(hivemind("doctor", "--config", node.file, timeout=90).stdout.split())
 
 
-def test_rounds_refuse_to_cut_off_a_member():
+def test_rounds_refuse_to_lock_out_a_member():
     with Machines() as cluster:
         control = cluster.init()
         host = cluster.join("h1", "host", control)

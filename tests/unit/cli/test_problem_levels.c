@@ -46,7 +46,7 @@ TEST(test_occasional_restarts_never_alert)
     assert_false(alerts("#.....", 100));
 }
 
-TEST(test_a_long_pause_between_surveys_is_no_outage)
+TEST(test_a_long_pause_between_surveys_does_not_count_as_an_outage)
 {
     HM_LOCAL(hm_problem_levels, levels);
     run_surveys(&levels, "###", 1);

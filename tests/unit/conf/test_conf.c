@@ -319,7 +319,7 @@ TEST(test_peek_mode_ignores_unknown_sections, set_up, tear_down)
 }
 
 /* A tree with errors is still readable: invalid values are absent, and lists are present. */
-TEST(test_broken_values_are_left_out, set_up, tear_down)
+TEST(test_invalid_values_are_omitted, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_conf *conf = hm_conf_new(fixture->schema, HM_CONF_STRICT);

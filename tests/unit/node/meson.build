@@ -81,7 +81,7 @@ if get_option('b_sanitize') == 'none'
       'member_moves_voter': 'test_no_node_can_report_the_move_of_another_voter',
     },
     'test_secure_views.c': {
-      'report_of_any_address': 'test_a_report_counts_for_the_address_in_the_log_alone',
+      'report_of_any_address': 'test_a_report_applies_only_to_the_address_in_the_log',
     },
     '../state/test_state_admission.c': {
       'revocation_keeps_token': 'test_revocation_is_final_and_frees_the_name',

@@ -278,7 +278,7 @@ TEST(only_members_are_served, set_up, tear_down)
 }
 
 /* While the host is a member, its versions are not reset, even if it has no record. */
-TEST(nothing_regresses, set_up, tear_down)
+TEST(host_versions_never_regress, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct config config;

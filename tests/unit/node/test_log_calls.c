@@ -45,7 +45,7 @@ static void lead_apart(struct cluster *cluster)
 
 /* An append waits for a leader while the log is deleted and a new log with the same name is
  * created. */
-TEST(test_an_append_goes_into_the_log_that_was_meant)
+TEST(test_an_append_reaches_the_intended_log)
 {
     struct cluster cluster = {0};
     moves = hm_name_of("moves");

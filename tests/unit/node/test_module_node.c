@@ -463,7 +463,7 @@ static bool center_is_degraded(struct pair *pair)
     return strstr(text, "not serving the latest changes") != NULL;
 }
 
-TEST(what_a_module_cannot_serve_is_not_reported_as_served)
+TEST(an_unservable_instance_is_not_reported_as_served)
 {
     struct pair pair;
     start_pair(&pair);

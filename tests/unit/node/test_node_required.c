@@ -107,7 +107,7 @@ TEST(test_a_failed_required_node_is_detected_without_a_quorum)
 }
 
 /* Either of two nodes satisfies the requirement, and the node in use may change. */
-TEST(test_another_node_takes_over)
+TEST(test_any_node_with_the_required_role_keeps_readiness)
 {
     struct cluster cluster;
     start_all(&cluster, 3);

@@ -93,7 +93,7 @@ static void assert_has_all_events(const struct cluster *cluster, size_t number)
                      position_at(cluster, leader_of(cluster), HM_FEED_MEMBERS));
 }
 
-TEST(test_true_events_are_passed_on_without_a_request_to_a_control_node)
+TEST(test_valid_events_are_forwarded_without_a_request_to_a_control_node)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -321,7 +321,7 @@ TEST(test_a_node_with_a_false_unverified_generation_starts_again)
     finish(&cluster);
 }
 
-TEST(test_a_node_that_joins_takes_services_from_their_hosts_alone)
+TEST(test_a_joining_node_takes_services_only_from_their_hosts)
 {
     HM_LOCAL(hm_buf, config);
     struct cluster cluster;
@@ -337,7 +337,7 @@ TEST(test_a_node_that_joins_takes_services_from_their_hosts_alone)
     finish(&cluster);
 }
 
-TEST(test_a_join_that_is_passed_on_gets_no_digest)
+TEST(test_a_forwarded_join_gets_no_digest)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -403,7 +403,7 @@ TEST(test_a_false_incarnation_removes_no_node)
     finish(&cluster);
 }
 
-TEST(test_one_false_incarnation_takes_no_grace_away)
+TEST(test_one_false_incarnation_does_not_end_a_grace_period)
 {
     struct cluster cluster;
     begin(&cluster);

@@ -61,7 +61,7 @@ TEST(test_false_records_renew_the_members_too)
 }
 
 /* No snapshot is involved: the control node was offline, and returns alone. */
-TEST(test_a_control_node_without_a_quorum_brings_no_revoked_host_back)
+TEST(test_a_control_node_without_a_quorum_restores_no_revoked_host)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -111,7 +111,7 @@ TEST(test_events_that_were_compared_are_compared_again)
 
 /* The snapshots predate the revocation. Neither their trust list nor an old endorsement (letter)
  * may undo it. */
-TEST(test_an_older_list_brings_no_revoked_control_node_back)
+TEST(test_an_older_list_restores_no_revoked_control_node)
 {
     struct cluster cluster, twin;
     begin(&cluster);

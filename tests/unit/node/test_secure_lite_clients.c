@@ -120,7 +120,7 @@ TEST(test_a_lease_ends_although_the_log_refuses_its_adoption)
     finish(&cluster);
 }
 
-TEST(test_the_removal_brake_brings_no_revoked_lite_client_back)
+TEST(test_the_removal_brake_restores_no_revoked_lite_client)
 {
     struct cluster cluster;
     begin(&cluster);

@@ -134,7 +134,7 @@ TEST(test_only_a_control_node_selects_the_receiver_of_a_secret)
 }
 
 /* An observer receives a forged address for a member, at which nothing responds. */
-TEST(test_a_report_counts_for_the_address_in_the_log_alone)
+TEST(test_a_report_applies_only_to_the_address_in_the_log)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -472,7 +472,7 @@ TEST(test_a_claimed_restore_is_forgotten_after_a_minute)
 
 /* The observer has a forged address until it finds the member unreachable, and then receives the
  * real address. */
-TEST(test_what_was_found_at_one_address_does_not_count_for_another)
+TEST(test_a_finding_at_one_address_does_not_apply_to_another)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -541,7 +541,7 @@ static struct hm_message last_join_of(struct cluster *cluster, size_t number)
                   .cluster = node->cluster);
 }
 
-TEST(test_a_join_that_is_passed_back_does_not_become_the_member_s_own)
+TEST(test_a_join_that_is_forwarded_back_is_not_treated_as_a_direct_join)
 {
     struct cluster cluster;
     begin(&cluster);

@@ -441,7 +441,7 @@ TEST(test_lite_hosts_that_lapse_together_stay)
     close_state(&world);
 }
 
-TEST(test_lite_hosts_that_go_are_not_a_mass_failure)
+TEST(test_lite_hosts_that_withdraw_are_not_a_mass_failure)
 {
     struct world world;
     keep_five(&world);

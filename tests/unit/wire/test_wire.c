@@ -215,7 +215,7 @@ TEST(test_a_text_that_is_too_long_ends_no_process)
                      HM_BAD_BYTES);
 }
 
-TEST(test_print_reads_like_the_table)
+TEST(test_printed_messages_follow_the_message_table)
 {
     struct hm_message ping = {.kind = HM_MSG_ping,
                               .ping = {.nonce = 7, .incarnation = 1, .members = {1, 3}}};
@@ -227,7 +227,7 @@ TEST(test_print_reads_like_the_table)
     hm_buf_fini(&text);
 }
 
-TEST(test_decode_only_wants_one_message_of_the_kind)
+TEST(test_decode_only_requires_one_message_of_the_kind)
 {
     struct hm_message leave = {.kind = HM_MSG_leave, .leave = {.call = 1}};
     struct hm_buf bytes = {0};

@@ -60,7 +60,7 @@ def start_secondary(cluster, primaries_by_zone):
     return "127.0.0.1", dns_port
 
 
-def test_silent_primaries_do_not_delay_the_zones_of_another_primary():
+def test_unresponsive_primaries_do_not_delay_the_zones_of_another_primary():
     with Cluster() as cluster, Primary() as healthy, contextlib.ExitStack() as stack:
         silent = [stack.enter_context(socket.create_server(("127.0.0.1", 0), backlog=128)) for _ in range(3)]
         zones = {f"branch{number}.example": [f"127.0.0.1:{silent[number % 3].getsockname()[1]}"] for number in range(60)}

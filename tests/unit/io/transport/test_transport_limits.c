@@ -75,7 +75,7 @@ TEST(test_unauthenticated_streams_are_limited_per_host)
 
 /* At the limit of unauthenticated connections, a member can still connect, by evicting an idle
  * connection. */
-TEST(test_unauthenticated_peers_do_not_keep_members_out)
+TEST(test_unauthenticated_peers_do_not_block_members)
 {
     struct world world;
     const struct hm_transport_limits limits = {.unproved_max = 2, .handshake_ms = GUARD_MS};
