@@ -26,11 +26,15 @@ class Pool:
     def accepts_connections(self, instance):
         return self.state.applications[instance.endpoint] != "stopped"
 
+    def upstream_instances(self):
+        """Returns the instances of an upstream with `service=`, which omits an internal instance without a restricted name."""
+        return [instance for instance in self.state.instances(self.service) if not instance.internal or self.state.committed.claims_of(instance)]
+
     def rank(self, instance):
         condition = self.state.condition(instance)
         if not self.is_listed(instance) or condition in ("closed", "waiting", "draining"):
             return "none"
-        if self.preview and condition == "failing" and "healthy" in map(self.state.condition, self.state.instances(self.service)):
+        if self.preview and condition == "failing" and "healthy" in map(self.state.condition, self.upstream_instances()):
             return "none"
         if condition != "healthy":
             return "last_resort"

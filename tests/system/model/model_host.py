@@ -115,6 +115,9 @@ class Host:
         """Like `docker stop` and `docker rm`."""
         name = self.containers.pop(tuple(step.words))
         self.engine.emit_event("kill", name, signal=str(signal.SIGTERM.value))
+        address = f"{HOSTS[self.name]}:{self.ports[step.words[1]]}"
+        until(f"{name} is draining", lambda: (address, "draining") in
+              ((entry["addr"], entry["condition"]) for entry in self.node.json("services", step.words[0])))
         self.engine.change(name, "die", Status="exited", Pid=0)
         self.engine.emit_event("stop", name)
         self.engine.remove(name)

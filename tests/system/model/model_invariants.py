@@ -295,7 +295,8 @@ def command_output(run):
 def warning_text(run):
     """Returns the part of a command's output that can report a loss."""
     if run.step.options.format == "json":
-        return " ".join(f"{loss['service']} {loss['site']}{loss.get('path', '')}" for loss in json.loads(run.result.stdout or "{}").get("losses") or ())
+        return " ".join(f"{loss['service']} {loss['site']}{loss.get('path', '')}"
+                        for loss in json.loads(run.result.stdout or "{}").get("losses") or ())
     return "\n".join(re.findall(r"warning: .*", command_output(run)))
 
 
@@ -370,7 +371,8 @@ def check_routing_of_release_1_3(run):
         site, service = run.router.site_of(request.domain), response.headers.get("x-service")
         entries = {(host, port): entry for (host, name, port), entry in run.listing.items()
                    if name == service and (site in entry["vhosts"] or not entry["vhosts"])}
-        working = [endpoint for endpoint, entry in entries.items() if entry["rank"] == "primary" and run.cluster.applications[endpoint].mode == "working"]
+        working = [endpoint for endpoint, entry in entries.items()
+                   if entry["rank"] == "primary" and run.cluster.applications[endpoint].mode == "working"]
         ensure(response.endpoint in entries or response.status == 502 and (request.preview or len(working) < max(len(entries), 1)),
                f"nginx {proxy.name}: {request}: got {response}, but release 1.3 uses {list(entries)}")
 

@@ -99,6 +99,14 @@ class State:
         self.delete(instance)
         self.publish(instance.host)
 
+    def stop_container(self, instance):
+        """The stop signal drains the instance, but that drain ends with the container."""
+        was_drained = instance.key in self.drained
+        self.drain(*instance.key)
+        self.lose(instance)
+        if not was_drained:
+            self.drained.remove(instance.key)
+
     def delete(self, instance):
         """A drain outlasts its instance, and applies to the next instance on the same port."""
         del self.registrations[instance.key]

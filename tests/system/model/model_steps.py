@@ -189,7 +189,7 @@ def apply_host_step(state, step):
     {"announce": lambda: apply_announcement(state, step),
      "consul-register": lambda: apply_announcement(state, step),
      "container-run": lambda: apply_announcement(state, step),
-     "container-stop": lambda: state.lose(*state.select(host, *step.words)),
+     "container-stop": lambda: state.stop_container(*state.select(host, *step.words)),
      "container-crash": lambda: state.lose(*state.select(host, *step.words)),
      "expire": lambda: state.lose(*state.select(host, *step.words)),
      "withdraw": lambda: state.withdraw(state.select(host, *step.words)),
