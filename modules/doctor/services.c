@@ -204,8 +204,8 @@ static void note_drained_instance(struct hm_doctor *doctor, const struct hm_inst
                    shares_port ? HM_IP_TEXT(&drained->addr) : "");
 }
 
-/* Until its check passes, an undrained instance is listed as draining. Only its host knows the
- * difference. */
+/* Until its check passes, an undrained instance is listed as draining or waiting. Only its host
+ * knows the difference. */
 static bool is_undrain_pending(struct hm_doctor *doctor, const struct hm_instance_view *instance)
 {
     const char *pending = hm_doctor_status_field(doctor, HM_PHRASE_UNDRAIN_PENDING);
@@ -264,7 +264,7 @@ static void check_local_instances(struct hm_doctor *doctor, const char *host, js
             }
         } else if (is_own && has_lost_check(instance)) {
             json_object_set_new(faulty, service, json_true()); /* the host role reports the fix */
-        } else if (is_own && is_drained(instance) && is_undrain_pending(doctor, instance)) {
+        } else if (is_own && is_undrain_pending(doctor, instance)) {
             report_pending_undrain(doctor, instance);
         } else if (is_own && is_drained(instance)) {
             if (!hm_doctor_has_problem(

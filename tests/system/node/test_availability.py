@@ -163,7 +163,7 @@ def test_a_new_check_does_not_release_an_undrained_instance(shop):
     shop.backends[0].status = 503
     assert shop.node.cli("undrain", "web", "--timeout", "1s").returncode == 1
     shop.node.cli(*announce.split(), "/ready", "--timeout", "1s")
-    assert shop.node.json("services")[0]["condition"] == "draining"
+    until("the instance waits", lambda: shop.node.json("services")[0]["condition"] == "waiting")
     shop.backends[0].status = 200
     until("the new check releases the instance", lambda: shop.node.json("services")[0]["condition"] == "healthy")
 
