@@ -275,8 +275,7 @@ def test_a_lost_quorum_alerts_although_the_log_never_reaches_the_saved_index():
     with Cluster() as cluster:
         observer = Observer(cluster)
         control, others = observer.node, [observer.add(name, "control") for name in ("c2", "c3")]
-        until("there are three voters", lambda: control.cli("control status").stdout.count("voter") >= 2 and len(control.members()) == 3
-              and "learner" not in control.cli("control status").stdout)
+        until("there are three voters", lambda: control.cli("members").stdout.count("voter") == 3)
         (control.dir / "alerts.state").write_text(json.dumps({"index": 10**6, "epoch": 1, "time_ms": 2**50, "down": {}}))
         for node in others:
             node.kill()
@@ -357,7 +356,7 @@ def test_a_declared_site_without_instances_has_not_recovered():
             assert host.cli("withdraw", "shop").returncode == 0
             host.kill()
             expect("+service_down:blog")  # a false recovery would arrive earlier
-            assert control.cli("forget", "h1").returncode == 0
+            assert control.cli("forget", "blog").returncode == 0
             expect("-service_down:blog")
             assert control.cli("site delete", "shop.test").returncode == 0
             expect("-route_broken:api", "-service_down:shop")
