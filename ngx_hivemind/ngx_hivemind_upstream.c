@@ -311,15 +311,20 @@ static struct hm_balance_target current_target(const struct ngx_hivemind_peer *p
     return target;
 }
 
+static bool has_passing(const struct ngx_hivemind_peer *peer)
+{
+    return hm_balance_has_passing(&ngx_hivemind_balance, &ngx_hivemind_table, current_target(peer),
+                                  ngx_current_msec);
+}
+
 /* Returns true if close=failing should abort the attempt. While no endpoint passes, the check
  * itself may be wrong, so in-flight requests stay on failing endpoints, just as new requests go
- * there. */
+ * there. An unresponsive host may only be stalling. */
 static bool is_out_of_rotation(const struct ngx_hivemind_peer *peer)
 {
     return peer->endpoint_status == HM_BALANCE_GONE ||
            (peer->endpoint_status >= HM_BALANCE_FAILING &&
-            hm_balance_has_passing(&ngx_hivemind_balance, &ngx_hivemind_table, current_target(peer),
-                                   ngx_current_msec));
+            peer->endpoint_status != HM_BALANCE_UNRESPONSIVE && has_passing(peer));
 }
 
 /* Returns true if the cluster has found that the endpoint or its host does not respond. An endpoint
@@ -353,6 +358,17 @@ static bool should_move(struct ngx_hivemind_peer *peer, bool is_late)
     return is_reported_unresponsive(peer) || is_late || is_silent(peer, peer->pc->connection);
 }
 
+/* Returns true if both the cluster and the connection show that the endpoint's machine is dead. A
+ * machine that may only be stalling keeps its connections unless another endpoint passes. */
+static bool is_lost(struct ngx_hivemind_peer *peer, bool is_late)
+{
+    if (peer->endpoint_status < HM_BALANCE_UNRESPONSIVE ||
+        !(is_late || is_silent(peer, peer->pc->connection))) {
+        return false;
+    }
+    return peer->endpoint_status != HM_BALANCE_UNRESPONSIVE || has_passing(peer);
+}
+
 void ngx_hivemind_check_attempt(struct ngx_hivemind_peer *peer, bool is_connected, bool reads)
 {
     const struct hm_table_details table = hm_table_details(&ngx_hivemind_table);
@@ -382,8 +398,7 @@ void ngx_hivemind_check_attempt(struct ngx_hivemind_peer *peer, bool is_connecte
                       "hivemind: instance %V of service \"%s\" does not respond, retrying on "
                       "another instance (close=unresponsive)",
                       peer->pc->name, peer->target.service.text);
-    } else if (peer->endpoint_status < HM_BALANCE_BRAKED ||
-               !(late || is_silent(peer, connection))) {
+    } else if (!is_lost(peer, late)) {
         return;
     }
     ngx_event_t *event = reads ? connection->read : connection->write;

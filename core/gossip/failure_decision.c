@@ -48,11 +48,8 @@
 #define DEBT_PER_INQUIRY_MS 20u
 #define DEBT_FREE_MS        1000u
 #define DEBT_MAX_MS         2000u
-/* A leaky bucket of false suspicions. It fills only at more than two per second, which a few
- * stalling members or broken links do not cause. */
-#define DOUBT_PER_INQUIRY_MS 500u
-#define DOUBT_THRESHOLD_MS   8000u
-#define DOUBT_MAX_MS         38000u
+#define MARK_REPEAT_MS      1000u /* interval at which all marks are repeated */
+#define MARK_INTERVAL_MS    100u  /* minimum interval between two rounds of new marks */
 
 /* An observer's response about the target. */
 enum {
@@ -66,8 +63,12 @@ enum {
 void hm_failure_decision_init(struct hm_failure_decision *decision,
                               const struct hm_failure_decision_config *config)
 {
-    *decision = (struct hm_failure_decision){
-        .config = *config, .tick_at = HM_NEVER, .decided_at = HM_NEVER, .settled_at = HM_NEVER};
+    *decision = (struct hm_failure_decision){.config = *config,
+                                             .tick_at = HM_NEVER,
+                                             .decided_at = HM_NEVER,
+                                             .settled_at = HM_NEVER,
+                                             .new_marks_at = HM_NEVER,
+                                             .repeat_marks_at = HM_NEVER};
 }
 
 void hm_failure_decision_clear(struct hm_failure_decision *decision)
@@ -80,12 +81,16 @@ void hm_failure_decision_clear(struct hm_failure_decision *decision)
     decision->tick_at = HM_NEVER;
     decision->decided_at = HM_NEVER;
     decision->settled_at = HM_NEVER;
+    decision->new_marks_at = HM_NEVER;
+    decision->repeat_marks_at = HM_NEVER;
+    decision->recovered_count = 0;
 }
 
 void hm_failure_decision_fini(struct hm_failure_decision *decision)
 {
     hm_failure_decision_clear(decision);
     hm_free(decision->inquiries);
+    hm_free(decision->recovered);
     hm_index_fini(&decision->by_id);
     hm_outbox_fini(&decision->outbox);
     *decision = (struct hm_failure_decision){0};
@@ -124,11 +129,6 @@ bool hm_failure_decision_was_seen(const struct hm_failure_decision *decision,
 {
     const struct hm_failure_decision_inquiry *inquiry = find_inquiry(decision, target);
     return inquiry && inquiry->incarnation != 0;
-}
-
-bool hm_failure_decision_is_unreliable(const struct hm_failure_decision *decision, hm_ms now)
-{
-    return decision->doubt_until > now + DOUBT_THRESHOLD_MS;
 }
 
 /* ---- observer responses ---- */
@@ -398,19 +398,24 @@ static void probe_for_crash(struct hm_failure_decision *decision,
     send_suspect(decision, &inquiry->target, inquiry, &decision->config.self, true);
 }
 
-/* Does nothing if the target has no grace period. The additional round lets the observers reach a
+static void schedule_marks(struct hm_failure_decision *decision, hm_ms now)
+{
+    decision->new_marks_at = hm_max(now, decision->marked_at + MARK_INTERVAL_MS);
+}
+
+/* Does nothing if there are no grace periods. The additional round lets the observers reach a
  * target that returns at the end of the period. */
 static void start_grace(struct hm_failure_decision *decision, hm_ms now,
                         struct hm_failure_decision_inquiry *inquiry)
 {
-    const struct hm_failure_decision_config *config = &decision->config;
-    hm_ms grace_ms = config->grace_ms ? config->grace_ms(config->context, &inquiry->target.id) : 0;
+    hm_ms grace_ms = decision->config.grace_ms;
     if (grace_ms == 0) {
         return;
     }
     inquiry->grace = HM_FAILURE_GRACE_STARTED;
     inquiry->reported_until = now + grace_ms + ANSWER_MS;
     probe_for_crash(decision, inquiry);
+    schedule_marks(decision, now);
 }
 
 /* Makes the observers probe and report again. Substitutes and control nodes do that only on
@@ -432,6 +437,18 @@ static void end_grace(struct hm_failure_decision_inquiry *inquiry, enum hm_failu
         inquiry->reported_until = 0;
     }
     inquiry->grace = next;
+}
+
+/* Handles a target that an observer has found alive. Its next pause gets a full period. */
+static void note_recovery(struct hm_failure_decision *decision, hm_ms now,
+                          struct hm_failure_decision_inquiry *inquiry)
+{
+    end_grace(inquiry, HM_FAILURE_GRACE_UNUSED);
+    if (inquiry->is_marked) {
+        inquiry->is_marked = false;
+        HM_APPEND(decision->recovered, decision->recovered_count).id = inquiry->target.id;
+        schedule_marks(decision, now);
+    }
 }
 
 void hm_failure_decision_deny_grace(struct hm_failure_decision *decision, hm_ms now,
@@ -513,10 +530,6 @@ static void handle_report(struct hm_failure_decision *decision, hm_ms now,
         decision->debt_until =
             hm_min(hm_max(decision->debt_until, now) + DEBT_PER_INQUIRY_MS, now + DEBT_MAX_MS);
     }
-    if (!report->gone && inquiry->probe_failed && !inquiry->disputed) {
-        hm_ms until = hm_max(decision->doubt_until, now) + DOUBT_PER_INQUIRY_MS;
-        decision->doubt_until = hm_min(until, now + DOUBT_MAX_MS);
-    }
     vote->response = report->gone ? GONE : ALIVE;
     vote->at = now;
     if (report->gone && report->incarnation > inquiry->incarnation) {
@@ -526,7 +539,7 @@ static void handle_report(struct hm_failure_decision *decision, hm_ms now,
     inquiry->disputed = inquiry->disputed || !report->gone;
     decide_inquiry(decision, now, inquiry);
     if (!report->gone && !inquiry->decided) {
-        end_grace(inquiry, HM_FAILURE_GRACE_UNUSED); /* the next pause gets a full period */
+        note_recovery(decision, now, inquiry);
     }
     if (count_votes(inquiry, GONE) + count_votes(inquiry, QUERIED) +
             count_votes(inquiry, PROBING) ==
@@ -784,8 +797,51 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
     return count;
 }
 
+static hm_ms marks_due(const struct hm_failure_decision *decision)
+{
+    return hm_min(decision->new_marks_at, decision->repeat_marks_at);
+}
+
+void hm_failure_decision_marks(struct hm_failure_decision *decision, hm_ms now,
+                               struct hm_failure_marks *out)
+{
+    if (now < marks_due(decision)) {
+        return;
+    }
+    bool repeats = now >= decision->repeat_marks_at;
+    bool has_grace = false;
+    HM_EACH(decision->inquiries, decision->count, inquiry) {
+        if (inquiry->grace != HM_FAILURE_GRACE_STARTED) {
+            continue;
+        }
+        has_grace = true;
+        if (inquiry->decided && (repeats || !inquiry->is_marked)) {
+            inquiry->is_marked = true;
+            HM_APPEND(out->unresponsive, out->unresponsive_count).id = inquiry->target.id;
+        }
+    }
+    HM_EACH(decision->recovered, decision->recovered_count, member) {
+        HM_APPEND(out->recovered, out->recovered_count) = *member;
+    }
+    decision->recovered_count = 0;
+    decision->marked_at = now;
+    decision->new_marks_at = HM_NEVER;
+    if (!has_grace) {
+        decision->repeat_marks_at = HM_NEVER;
+    } else if (repeats || decision->repeat_marks_at == HM_NEVER) {
+        decision->repeat_marks_at = now + MARK_REPEAT_MS;
+    }
+}
+
+void hm_failure_marks_fini(struct hm_failure_marks *marks)
+{
+    hm_free(marks->unresponsive);
+    hm_free(marks->recovered);
+}
+
 hm_ms hm_failure_decision_deadline(const struct hm_failure_decision *decision)
 {
     hm_ms reported = removal_due(decision);
-    return hm_min(reported, decision->tick_at);
+    hm_ms marked = marks_due(decision);
+    return hm_min(hm_min(reported, marked), decision->tick_at);
 }

@@ -9,10 +9,12 @@
  * One machine can admit many members, so observers are grouped into families. Reports from a
  * single family cannot remove a member; the leader also consults the control nodes.
  *
- * If a member has a grace period, its removal is postponed, and the observers keep probing. A
- * member that responds in time, such as a virtual machine after a pause, is not removed.
+ * A decision starts the member's grace period. The member is marked as unresponsive, so that
+ * clients avoid its instances, and the observers keep probing. A member that responds in time, such
+ * as a virtual machine after a pause, is not removed.
  *
- * SEND: suspect. hm_failure_decision_gone returns the members to remove. */
+ * SEND: suspect. hm_failure_decision_gone returns the members to remove, and
+ * hm_failure_decision_marks the members to mark. */
 #pragma once
 
 #include "core/base/hash_index.h"
@@ -22,6 +24,7 @@
 struct hm_failure_decision_config {
     struct hm_id self;
     uint32_t gone_max; /* maximum members removed per batch; at least 1 */
+    hm_ms grace_ms;    /* length of a grace period; 0: members are removed without a mark */
     void *context;
     /* Writes up to `capacity` distinct observers of `target`: on each ring, the nearest
      * predecessor for which `is_live` is true. Returns the count. */
@@ -36,9 +39,6 @@ struct hm_failure_decision_config {
      * family is unknown. If the callback is NULL or returns false, the observer's report needs no
      * confirmation from another family. */
     bool (*family)(void *context, const struct hm_id *id, struct hm_id *out);
-    /* Returns how long the removal of this unresponsive member is postponed. NULL: no member has a
-     * grace period. */
-    hm_ms (*grace_ms)(void *context, const struct hm_id *id);
 };
 
 /* An observer that was asked to probe, and its latest response. */
@@ -68,6 +68,7 @@ struct hm_failure_decision_inquiry {
     bool probe_failed; /* an observer's probe of the target failed */
     bool disputed;     /* an observer found the target alive */
     bool decided;      /* enough observers report the target as gone */
+    bool is_marked;    /* hm_failure_decision_marks has returned the target */
     enum hm_failure_grace grace;
     hm_ms opened_at;
     hm_ms next_at;        /* time of the next review */
@@ -82,11 +83,23 @@ struct hm_failure_decision {
     size_t count;
     struct hm_index by_id; /* hash of the target's id -> index in `inquiries` */
     hm_ms tick_at;
-    hm_ms decided_at;  /* time of the oldest decision not yet returned, or HM_NEVER */
-    hm_ms settled_at;  /* like `decided_at`, for disputed inquiries */
-    hm_ms reported_at; /* when hm_failure_decision_gone last returned a member */
-    hm_ms debt_until;  /* paces the inquiries about unresponsive observers */
-    hm_ms doubt_until; /* advances with each suspicion that proves false */
+    hm_ms decided_at;              /* time of the oldest decision not yet returned, or HM_NEVER */
+    hm_ms settled_at;              /* like `decided_at`, for disputed inquiries */
+    hm_ms reported_at;             /* when hm_failure_decision_gone last returned a member */
+    hm_ms debt_until;              /* paces the inquiries about unresponsive observers */
+    hm_ms marked_at;               /* when hm_failure_decision_marks last had work */
+    hm_ms new_marks_at;            /* when to return the changed marks, or HM_NEVER */
+    hm_ms repeat_marks_at;         /* when to return all marks, or HM_NEVER */
+    struct hm_node_ref *recovered; /* marked members that have responded since `marked_at` */
+    size_t recovered_count;
+};
+
+/* Marks to send to the nodes with a catalog. A zeroed struct is empty. */
+struct hm_failure_marks {
+    struct hm_node_ref *unresponsive;
+    size_t unresponsive_count;
+    struct hm_node_ref *recovered; /* send these first, because a member may be in both lists */
+    size_t recovered_count;
 };
 
 void hm_failure_decision_init(struct hm_failure_decision *decision,
@@ -103,9 +116,6 @@ void hm_failure_decision_input(struct hm_failure_decision *decision, hm_ms now,
  * with the member before. */
 bool hm_failure_decision_was_seen(const struct hm_failure_decision *decision,
                                   const struct hm_id *target);
-/* Returns true if many suspicions have recently proved false. The machines or the network are then
- * overloaded, and an unresponsive member is more likely slow than failed. */
-bool hm_failure_decision_is_unreliable(const struct hm_failure_decision *decision, hm_ms now);
 /* Ends or prevents the grace period of a member whose process is known to have exited. The removal
  * still requires the observers' reports. Does nothing if there is no inquiry about the member. */
 void hm_failure_decision_deny_grace(struct hm_failure_decision *decision, hm_ms now,
@@ -122,3 +132,10 @@ hm_ms hm_failure_decision_deadline(const struct hm_failure_decision *decision);
  * batch. */
 size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
                                 struct hm_node_ref *out);
+
+/* Fills the empty `out` with the marks that are due: all members in their grace period once a
+ * second, and changes at most every 100 ms. Call after hm_failure_decision_gone, which starts the
+ * grace periods. The caller frees `out`. */
+void hm_failure_decision_marks(struct hm_failure_decision *decision, hm_ms now,
+                               struct hm_failure_marks *out);
+void hm_failure_marks_fini(struct hm_failure_marks *marks);

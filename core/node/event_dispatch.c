@@ -143,7 +143,6 @@ void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *eve
     }
     if (hm_event_member(&body)) {
         hm_trust_sync_on_member(node, event, hm_event_member(&body));
-        hm_member_removal_on_event(node, event, &body);
     }
     if (body.kind == HM_MSG_member_changed || body.kind == HM_MSG_epoch_raised) {
         hm_trust_mark_outdated(node);
@@ -168,7 +167,6 @@ void hm_event_dispatch_on_replaced(struct hm_node *node)
     hm_trust_mark_outdated(node);
     hm_known_members_reload(node);
     hm_named_logs_find_departed_voters(node);
-    hm_member_removal_on_state_replaced(node);
     hm_lite_hosts_reload(node);
     hm_initial_sync_reload_catalog(node);
 }

@@ -18,6 +18,17 @@ bool hm_module_has_verified_members(const struct hm_module_ctx *ctx)
     return hm_liveness_sweep_has_verified_all(ctx->node);
 }
 
+bool hm_module_is_unresponsive(const struct hm_module_ctx *ctx, struct hm_bytes member)
+{
+    const struct hm_node *node = ctx->node;
+    struct hm_name name;
+    if (!node->catalog || !hm_name_set(&name, (const char *)member.data, member.size)) {
+        return false;
+    }
+    const struct hm_member *found = hm_members_find_name(&node->view->members, &name);
+    return found && hm_catalog_is_marked(node->catalog, &found->id);
+}
+
 void hm_module_evaluate_split(const struct hm_module_ctx *ctx, const struct hm_name *service,
                               const struct hm_split *split, struct hm_service_availability *out)
 {

@@ -60,6 +60,8 @@ struct hm_node_counter {
 /* The private root key of a control node that has no setting `control.root_key`. */
 #define HM_NODE_ROOT_KEY_FILE "root.key"
 
+#define HM_UNRESPONSIVE_GRACE_MS 8000u /* the default of `control.unresponsive_grace` */
+
 /* The configuration of a node. The data that it points to must remain valid until
  * hm_node_free(). */
 struct hm_node_config {
@@ -87,11 +89,9 @@ struct hm_node_config {
     /* How long failed hosts stay in service after a mass failure; 0 means the default, 30 s. The
      * leader's value applies. */
     hm_ms removal_brake_ms;
-    /* How long the removal of an unresponsive member is postponed. The leader's value applies. */
+    /* How long an unresponsive member is marked before its removal; 0: it is removed at once. The
+     * leader's value applies. */
     hm_ms unresponsive_grace_ms;
-    /* `unresponsive_grace_ms` applies to all members. Otherwise only the members that have paused
-     * recently get a grace period. */
-    bool has_unresponsive_grace;
     /* Lower bound for the boot number: the current time in seconds. A node whose data directory
      * was rolled back then still gets a higher number than all earlier boots. 0: boot numbers
      * are only incremented. */

@@ -10,6 +10,8 @@ struct hm_split;
 /* Returns true if this node is the leader, and its catalog has no host that only a backup shows as
  * alive. */
 bool hm_module_has_verified_members(const struct hm_module_ctx *ctx);
+/* Returns true if the leader has marked the member with this lower-case name as unresponsive. */
+bool hm_module_is_unresponsive(const struct hm_module_ctx *ctx, struct hm_bytes member);
 /* Fills the empty `out` with the instances and the granted sites of a service, as if `split` were
  * its split (core/service/availability.h). The caller frees `out`. */
 void hm_module_evaluate_split(const struct hm_module_ctx *ctx, const struct hm_name *service,

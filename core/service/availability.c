@@ -39,8 +39,8 @@ bool hm_instance_view_has_declared(const struct hm_instance_view *view, struct h
 
 bool hm_instance_facts_equal(const struct hm_instance_facts *a, const struct hm_instance_facts *b)
 {
-    if (a->condition != b->condition || a->tag_count != b->tag_count ||
-        a->vhost_count != b->vhost_count) {
+    if (a->condition != b->condition || a->is_unresponsive != b->is_unresponsive ||
+        a->tag_count != b->tag_count || a->vhost_count != b->vhost_count) {
         return false;
     }
     return !HM_FIND(a->tags, a->tag_count, tag,
@@ -90,6 +90,7 @@ void hm_instance_set_add(struct hm_instance_set *set, const struct hm_instance_f
     uint8_t *conditions = split->count && !tagged ? &set->unlisted : &set->listed;
     *conditions |= (uint8_t)BIT(facts->condition);
     set->ranks |= (uint8_t)BIT(rank);
+    set->has_responsive |= facts->condition <= HM_CONDITION_BRAKED && !facts->is_unresponsive;
     set->tagged_shares |= tagged;
     if (rank == HM_RANK_PRIMARY) {
         set->filled_shares |= tagged;
@@ -101,6 +102,7 @@ static void merge_set(struct hm_instance_set *set, const struct hm_instance_set 
     set->listed |= other->listed;
     set->unlisted |= other->unlisted;
     set->ranks |= other->ranks;
+    set->has_responsive |= other->has_responsive;
     set->wanted_shares |= other->wanted_shares;
     set->tagged_shares |= other->tagged_shares;
     set->filled_shares |= other->filled_shares;
@@ -151,6 +153,11 @@ struct hm_availability hm_instance_set_evaluate(const struct hm_instance_set *se
 bool hm_instance_set_has_passing(const struct hm_instance_set *set)
 {
     return (set->listed | set->unlisted) & (WORKING | BIT(HM_CONDITION_BRAKED));
+}
+
+bool hm_instance_set_is_unresponsive(const struct hm_instance_set *set)
+{
+    return hm_instance_set_has_passing(set) && !set->has_responsive;
 }
 
 bool hm_instance_set_is_down(const struct hm_instance_set *set)

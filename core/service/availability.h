@@ -58,6 +58,7 @@ struct hm_instance_facts {
     uint32_t tag_count;
     const struct hm_domain *vhosts;
     uint32_t vhost_count;
+    bool is_unresponsive; /* the leader has marked the host; listings do not show marks */
 };
 
 /* Returns the facts of a host's service, which point into `service`. The flags describe the host.
@@ -92,6 +93,8 @@ enum hm_cause {
     HM_CAUSE_HOST_FAILED,
     HM_CAUSE_SPLIT_EXCLUDES, /* only instances without a listed tag work */
     HM_CAUSE_SITE_UNLISTED,  /* only instances without a listed tag announce the site */
+    /* Only in a list of outages: see hm_instance_set_is_unresponsive. */
+    HM_CAUSE_UNRESPONSIVE,
 };
 
 /* A flag in the field `cause` of a site_view, from feature level 10: the site is declared. */
@@ -126,6 +129,7 @@ struct hm_instance_set {
     uint8_t listed;   /* conditions of the instances that the split does not exclude */
     uint8_t unlisted; /* conditions of the other instances */
     uint8_t ranks;
+    bool has_responsive;    /* an instance passes its check, and its host is not marked */
     uint16_t wanted_shares; /* shares above 0 */
     uint16_t tagged_shares; /* shares whose tag an instance has */
     uint16_t filled_shares; /* shares whose tag a primary instance has */
@@ -138,6 +142,8 @@ void hm_instance_set_add(struct hm_instance_set *set, const struct hm_instance_f
 struct hm_availability hm_instance_set_evaluate(const struct hm_instance_set *set);
 /* Returns true if an instance passes its health check, regardless of its host and of the split. */
 bool hm_instance_set_has_passing(const struct hm_instance_set *set);
+/* Returns true if some instances pass their checks, but the leader has marked all their hosts. */
+bool hm_instance_set_is_unresponsive(const struct hm_instance_set *set);
 /* Returns true if the metric `hivemind_service_down` applies to the service: it is unavailable,
  * and not merely because the removal brake retains its instances. */
 bool hm_instance_set_is_down(const struct hm_instance_set *set);

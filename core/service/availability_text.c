@@ -37,6 +37,8 @@ static const struct {
     [HM_CAUSE_SITE_UNLISTED] =
         {"site_unlisted", "the split lists no tag of its instances",
          "Announce a listed version with the same --vhost, or add TAG=0 to the split"},
+    [HM_CAUSE_UNRESPONSIVE] = {"unresponsive", "the hosts of its instances do not respond",
+                               "Check the hosts, or announce an instance on another host"},
 };
 
 const char *hm_condition_name(enum hm_instance_condition condition)

@@ -343,6 +343,8 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
         index_vhost(dns, note->key);
     } else if (note->kind == HM_CHANGE_SERVICE) {
         queue_failover_names(dns, &note->name);
+    } else if (note->kind == HM_CHANGE_MEMBERS && hm_name_is(&note->name, HM_NGINX_ROLE)) {
+        update_proxies(dns);
     }
     if (!is_others && hm_dns_synthesis_follow(&dns->synthesis, note)) {
         rebuild_map(dns);
@@ -438,7 +440,7 @@ static void note_health(void *context, const struct hm_module_instance *instance
 {
     struct service_health *health = context;
     health->has_served |= instance->served;
-    health->has_healthy |= instance->served && instance->healthy;
+    health->has_healthy |= instance->served && (instance->healthy || instance->unresponsive);
 }
 
 /* Counts the services that have instances to serve, but no healthy instance. */

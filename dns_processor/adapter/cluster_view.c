@@ -1,7 +1,9 @@
 #include "dns_processor/adapter/cluster_view.h"
 
+#include "core/base/hash.h"
 #include "core/base/words.h"
 #include "core/conf/networks.h"
+#include "core/private_api/availability_calls.h"
 #include "core/private_api/site_calls.h"
 #include "core/service/site_declaration.h"
 #include "core/service/site_settings.h"
@@ -47,6 +49,8 @@ void hm_dns_collect_instance(void *context, const struct hm_module_instance *ins
             .served = instance->served,
             .healthy = instance->healthy,
             .suspect = instance->suspect,
+            .unresponsive = instance->unresponsive,
+            .announcer = instance->unresponsive ? (uint32_t)hm_hash_name_nocase(instance->host) : 0,
             .is_backup = hm_tags_have_backup((const struct hm_label *)(const void *)instance->tags,
                                              instance->tag_count),
             .tags = instance->tags,
@@ -134,7 +138,9 @@ void hm_dns_cluster_proxies(const struct hm_module_ctx *ctx, struct hm_dns_targe
             !consumer->failed && has_role(consumer, ROLE_PROXY) &&
             !has_role(consumer, HM_NGINX_NO_SITES)) {
             hm_dns_targets_add_address(out, &consumer->addr, false);
-            out->addresses[out->address_count - 1].public_addr = find_public_address(ctx, at->key);
+            struct hm_dns_address *added = &out->addresses[out->address_count - 1];
+            added->public_addr = find_public_address(ctx, at->key);
+            added->unresponsive = hm_module_is_unresponsive(ctx, at->key);
         }
     }
 }
@@ -265,6 +271,20 @@ static bool is_public_site(const struct hm_module_ctx *ctx, const struct hm_dns_
            !(hm_module_site_traits(hm_module_records(ctx), site) & HM_SITE_RESTRICTED);
 }
 
+/* The states of an nginx member, best first. A virtual host resolves to the members in the best
+ * state that any member has. */
+enum proxy_state { PROXY_AVAILABLE, PROXY_UNAVAILABLE, PROXY_UNRESPONSIVE, PROXY_STATES };
+
+/* Marks are not committed, so they apply only to the live view. */
+static enum proxy_state state_of_proxy(const struct hm_dns_address *proxy,
+                                       const struct hm_dns_targets *nginx, bool is_live_view)
+{
+    if (is_live_view && proxy->unresponsive) {
+        return PROXY_UNRESPONSIVE;
+    }
+    return is_nginx_unavailable(nginx, &proxy->addr, false) ? PROXY_UNAVAILABLE : PROXY_AVAILABLE;
+}
+
 bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *view,
                           const char *name, struct hm_name *service, struct hm_dns_targets *out)
 {
@@ -293,15 +313,19 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
     bool needs_ipv4 = !HM_FIND(out->addresses, vips, one, !one->suspect && one->addr.family == 4);
     bool needs_ipv6 = !HM_FIND(out->addresses, vips, one, !one->suspect && one->addr.family == 6) &&
                       (needs_ipv4 || HM_FIND(out->addresses, vips, one, one->addr.family == 6));
-    for (int all = 0; all < 2 && (needs_ipv4 || needs_ipv6) && out->address_count == vips; all++) {
-        /* The second pass runs if all nginx members are down, and adds them anyway. */
+    for (enum proxy_state state = 0;
+         state < PROXY_STATES && (needs_ipv4 || needs_ipv6) && out->address_count == vips;
+         state++) {
         for (size_t i = 0; i < proxies->address_count; i++) {
             const struct hm_addr *addr = &proxies->addresses[i].addr;
             const struct hm_addr *answer = is_public ? &proxies->addresses[i].public_addr : addr;
             bool is_needed =
                 !hm_addr_is_none(answer) && (answer->family == 4 ? needs_ipv4 : needs_ipv6);
-            if (is_needed && (all || !is_nginx_unavailable(&nginx, addr, false))) {
-                hm_dns_targets_add_address(out, answer, is_nginx_unavailable(&nginx, addr, true));
+            if (is_needed &&
+                state_of_proxy(&proxies->addresses[i], &nginx, view->context == ctx) == state) {
+                bool is_suspect =
+                    state == PROXY_UNRESPONSIVE || is_nginx_unavailable(&nginx, addr, true);
+                hm_dns_targets_add_address(out, answer, is_suspect);
             }
         }
     }

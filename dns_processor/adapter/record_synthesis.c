@@ -208,8 +208,8 @@ static bool have_proxies_moved(struct hm_dns_synthesis *synthesis)
     synthesis->proxies = proxies->address_count;
     for (size_t i = 0; i < proxies->address_count; i++) {
         const struct hm_dns_address *proxy = &proxies->addresses[i];
-        synthesis->proxies =
-            hm_hash(synthesis->proxies, (struct hm_bytes){proxy->addr.ip, sizeof proxy->addr.ip});
+        synthesis->proxies = hm_hash(synthesis->proxies + proxy->unresponsive,
+                                     (struct hm_bytes){proxy->addr.ip, sizeof proxy->addr.ip});
         synthesis->proxies =
             hm_hash(synthesis->proxies,
                     (struct hm_bytes){proxy->public_addr.ip, sizeof proxy->public_addr.ip});
@@ -328,6 +328,10 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *synthesis, const struct hm
             &(struct hm_dns_rebuild_item){HM_DNS_SUBJECT_NAME, !synthesis->only_zone, note->key});
         differs = synthesis->delegations.has_ns_records &&
                   hm_dns_delegations_differ_by_vhost(&zones, ctx, note->key);
+    } else if (note->kind == HM_CHANGE_MEMBERS) {
+        if (hm_name_is(&note->name, HM_NGINX_ROLE) && have_proxies_moved(synthesis)) {
+            add_vhosts(synthesis); /* the mark of an nginx member has changed */
+        }
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_RECORDS)) {
         const struct hm_dns_configured_zone *zone =
             hm_dns_zones_find(&zones, hm_dns_key_zone(note->key));

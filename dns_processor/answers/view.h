@@ -15,9 +15,12 @@ struct hm_dns_instance {
     uint32_t weight;     /* a weight of 0 is treated as 1 */
     /* Eligible for answers: not drained, and its health check, if any, has passed at least once. */
     bool served;
-    bool healthy;   /* the instance has no health check, or its check passes */
-    bool suspect;   /* the instance is suspected to have failed, and comes last in answers */
-    bool is_backup; /* returned only if no other instance is healthy and free of suspicion */
+    bool healthy;      /* the health check, if any, passes, and `unresponsive` is false */
+    bool suspect;      /* the instance is suspected to have failed, and comes last in answers */
+    bool is_backup;    /* returned only if no other instance is healthy and free of suspicion */
+    bool unresponsive; /* not healthy only because the leader has marked its host */
+    /* Hash of the name of the host that announces the instance; only set with `unresponsive`. */
+    uint32_t announcer;
     const struct hm_name *tags; /* owned by the view; valid until it changes */
     uint32_t tag_count;
     /* Name of the service, from hm_module_instance; owned by the view. */
@@ -31,6 +34,7 @@ struct hm_dns_instance {
 struct hm_dns_address {
     struct hm_addr addr; /* the port is ignored */
     bool suspect;
+    bool unresponsive;          /* of an nginx member: the leader has marked the member */
     bool is_member_address;     /* verified: this is the host's cluster member address */
     struct hm_addr public_addr; /* of an nginx member; none: the member has no public address */
 };

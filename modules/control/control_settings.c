@@ -16,13 +16,11 @@ static const struct hm_conf_key keys[] = {
      .help = "how long the instances of failed hosts stay in DNS, marked as suspect, when three or "
              "more hosts that run more than half of a service fail within 10 s; the leader's "
              "setting applies"},
-    {"unresponsive_grace", HM_CONF_DURATION, .min = 0, .max = 600000,
+    {"unresponsive_grace", HM_CONF_DURATION, .fallback = "8s", .min = 0, .max = 600000,
      .help = "how long a node that does not respond, such as a paused virtual machine, remains a "
-             "member after its failure is detected; its instances are marked as suspect meanwhile. "
-             "A node whose process has crashed is removed immediately. By default, a node that "
-             "was removed and rejoined without a restart gets a grace period: 4s, for 10 minutes. "
-             "While the cluster is overloaded, every node gets 8s. Any "
-             "value, including 0s, replaces that default. The leader's setting applies"},
+             "member after its failure is detected; its instances are only a last resort "
+             "meanwhile. A node whose process has crashed is removed immediately, and so is every "
+             "node with 0s. The leader's setting applies"},
 };
 
 const struct hm_conf_schema hm_control_schema = {

@@ -15,6 +15,8 @@
 #define UNCOMPARED_LOAD_MAX 4
 /* Limit of a linear search. If this many endpoints are down, the request becomes a probe. */
 #define SEARCH_STEPS_MAX 1024u
+/* The leader marks a silent host within this time after a connection attempt was found slow. */
+#define MARK_DELAY_MS 3000u
 
 /* The endpoints of one group and tier that a step considers. A virtual host needs two runs: the
  * endpoints that claim it, and the endpoints that claim no virtual host. */
@@ -373,7 +375,7 @@ enum session_level {
 static bool can_keep_session(const struct choice *choice, const struct hm_table_endpoint *endpoint,
                              enum session_level level)
 {
-    bool is_usable = !endpoint->failing && !endpoint->removed;
+    bool is_usable = !endpoint->failing && !endpoint->is_unresponsive && !endpoint->removed;
     bool is_last_resort = endpoint->state == HM_TABLE_SUSPECT || endpoint->is_port_unseen;
     uint32_t group_count = level == WITH_SHARE ? choice->share_count : choice->group_count;
     if (endpoint->is_backup && level < BACKUP) {
@@ -530,27 +532,41 @@ static bool has_others(const struct choice *choice)
     return choose_any(&next, HM_TIER_SUSPECT);
 }
 
+/* Returns true if the chosen silent endpoint may be on a machine that only stalls, so that its
+ * connection is worth waiting for. The removal of the host ends that wait. A suspicion counts only
+ * briefly, because no removal follows without a quorum. */
+static bool may_be_stalling(const struct choice *choice)
+{
+    const struct hm_table_endpoint *endpoint = &choice->endpoint;
+    const struct hm_balance_failures *failures = fatal_failures_of(choice, &endpoint->addr);
+    bool is_suspected =
+        endpoint->state == HM_TABLE_SUSPECT && !endpoint->failing && !endpoint->removed;
+    return endpoint->is_unresponsive ||
+           (is_suspected && failures &&
+            hm_elapsed_ms(failures->first_at, choice->now) < MARK_DELAY_MS);
+}
+
 /* Chooses an endpoint that is marked down, so that the request tests whether the endpoint is back.
  * Endpoints that refuse connections come first, because a silent endpoint costs a timeout. */
 static bool choose_probe(struct choice *choice)
 {
     const struct hm_balance_service *known = choice->known;
-    bool waits_for_other_probe =
-        !choice->tries->may_retest &&
-        hm_elapsed_ms(known->tested_at, choice->now) < HM_BALANCE_TEST_MS &&
-        hm_elapsed_ms(known->lost_at, choice->now) < choice->target->wait_ms;
+    bool may_wait = hm_elapsed_ms(known->lost_at, choice->now) < choice->target->wait_ms;
+    bool waits_for_other_probe = may_wait && !choice->tries->may_retest &&
+                                 hm_elapsed_ms(known->tested_at, choice->now) < HM_BALANCE_TEST_MS;
     if (waits_for_other_probe) {
         return false;
     }
-    bool may_time_out = !choice->tries->waited &&
-                        hm_elapsed_ms(known->probed_at, choice->now) >= HM_BALANCE_PROBE_MS;
-    for (choice->worst = REFUSES; choice->worst <= (may_time_out ? SILENT : REFUSES);
-         choice->worst++) {
-        if (choose_any(choice, HM_TIER_SUSPECT)) {
-            return true;
-        }
+    choice->worst = REFUSES;
+    if (choose_any(choice, HM_TIER_SUSPECT)) {
+        return true;
     }
-    return false;
+    choice->worst = SILENT;
+    if (choice->tries->waited || !choose_any(choice, HM_TIER_SUSPECT)) {
+        return false;
+    }
+    return hm_elapsed_ms(known->probed_at, choice->now) >= HM_BALANCE_PROBE_MS ||
+           (!may_wait && may_be_stalling(choice));
 }
 
 /* The balancing policy, in order of preference. A step either sets `choice->endpoint` and returns
@@ -633,40 +649,6 @@ static bool find_service(const struct hm_table_reader *reading, struct choice *c
     }
     choice->selection = choice->hash = name->size ? balance->key.hash : 0;
     return name->size && hm_table_find(reading, &balance->key, &choice->service);
-}
-
-static enum hm_balance_status status_of(const struct hm_table_endpoint *endpoint)
-{
-    if (endpoint->removed) {
-        return HM_BALANCE_BRAKED;
-    }
-    if (endpoint->is_timed_out && endpoint->state != HM_TABLE_DRAINING) {
-        return HM_BALANCE_TIMED_OUT;
-    }
-    if (endpoint->failing) {
-        return HM_BALANCE_FAILING;
-    }
-    return endpoint->state == HM_TABLE_SUSPECT ? HM_BALANCE_SUSPECT : HM_BALANCE_USABLE;
-}
-
-enum hm_balance_status hm_balance_status(const struct hm_table *table,
-                                         const struct hm_balance_target *target,
-                                         const struct hm_addr *addr)
-{
-    struct hm_table_reader reading;
-    for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
-        struct hm_route_key key;
-        struct hm_route route;
-        struct hm_table_endpoint endpoint;
-        bool is_found = hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&target->service)) &&
-                        hm_table_find(&reading, &key, &route) &&
-                        hm_route_find(&route, addr, &endpoint) &&
-                        hm_endpoint_serves(&endpoint, target->site, target->traits);
-        if (hm_table_end(&reading)) {
-            return is_found ? status_of(&endpoint) : HM_BALANCE_GONE;
-        }
-    }
-    return HM_BALANCE_USABLE; /* an unreadable table is no evidence of failure */
 }
 
 /* Orders the tags of the split at random by their shares, so the share of a tag without endpoints

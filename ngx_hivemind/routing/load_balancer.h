@@ -19,7 +19,8 @@
  * A request tries at most HM_BALANCE_TRIES endpoints, and after a failure prefers one that
  * responded recently. If all endpoints are down, the request probes those that refused connections,
  * which is fast, and one unresponsive endpoint. If only unresponsive endpoints remain, one request
- * per second probes them, and the other requests fail immediately instead of timing out.
+ * per second probes them, and the other requests fail immediately instead of timing out, unless
+ * the cluster indicates that the host may only be stalling.
  *
  * With `wait_ms`, requests wait for an endpoint for that long after the last endpoint was lost.
  * Meanwhile, one request retests the down endpoints every HM_BALANCE_TEST_MS. An endpoint that
@@ -99,12 +100,13 @@ HM_MUST_USE enum hm_status hm_balance_find_site(const struct hm_table *table, st
 
 /* The current catalog state of a previously chosen endpoint, from best to worst. */
 enum hm_balance_status {
-    HM_BALANCE_USABLE,    /* the endpoint is usable; includes draining endpoints */
-    HM_BALANCE_SUSPECT,   /* the endpoint's host may have failed */
-    HM_BALANCE_FAILING,   /* the endpoint's check fails, or nothing listens on its port */
-    HM_BALANCE_TIMED_OUT, /* the check gets no response, and the endpoint is not draining */
-    HM_BALANCE_BRAKED,    /* the host failed; only the removal brake retains the endpoint */
-    HM_BALANCE_GONE,      /* the endpoint has left the service or the target's site */
+    HM_BALANCE_USABLE,       /* the endpoint is usable; includes draining endpoints */
+    HM_BALANCE_SUSPECT,      /* the endpoint's host may have failed */
+    HM_BALANCE_FAILING,      /* the endpoint's check fails, or nothing listens on its port */
+    HM_BALANCE_TIMED_OUT,    /* the check gets no response, and the endpoint is not draining */
+    HM_BALANCE_UNRESPONSIVE, /* the leader has marked the host; includes draining endpoints */
+    HM_BALANCE_BRAKED,       /* the host failed; only the removal brake retains the endpoint */
+    HM_BALANCE_GONE,         /* the endpoint has left the service or the target's site */
 };
 
 enum hm_balance_status hm_balance_status(const struct hm_table *table,

@@ -34,7 +34,7 @@ enum endpoint_word {
     ENDPOINT_PORT = 4, /* port, family << 16, removed << 20, located << 21,
                           unseen << 22, sites << 23, state << 24 */
     ENDPOINT_WEIGHT,   /* weight, failing << 16, backup << 17, timed out << 18, local << 19,
-                          required << 20 */
+                          required << 20, unresponsive << 23 */
     ENDPOINT_BEFORE,   /* total weight of the preceding endpoints in the same state */
     ENDPOINT_HOST, /* offset of the name within the route, followed by the optional location and the
                       sites: size << 1 | has_other_sites, then the ids */
@@ -196,7 +196,7 @@ static void put_endpoint(const struct encoder *encoder, size_t number,
     words[ENDPOINT_WEIGHT] =
         endpoint->weight | (uint32_t)endpoint->failing << 16 | (uint32_t)endpoint->is_backup << 17 |
         (uint32_t)endpoint->is_timed_out << 18 | (uint32_t)endpoint->is_local << 19 |
-        (uint32_t)endpoint->required << 20;
+        (uint32_t)endpoint->required << 20 | (uint32_t)endpoint->is_unresponsive << 23;
     words[ENDPOINT_BEFORE] = *words_at(encoder, ROUTE_WEIGHTS + endpoint->state);
     words[ENDPOINT_HOST] = host;
     words[ENDPOINT_HOST_SIZE] = endpoint->host.size;
@@ -443,6 +443,7 @@ bool hm_route_endpoint(const struct hm_route *route, uint32_t number, struct hm_
     out->is_timed_out = weight >> 18 & 1;
     out->is_local = weight >> 19 & 1;
     out->required = (uint8_t)((weight >> 20) % HM_SITE_TRAIT_SETS);
+    out->is_unresponsive = weight >> 23 & 1;
     out->state = (enum hm_table_state)state;
     out->removed = port >> 20 & 1;
     out->is_port_unseen = port >> 22 & 1;

@@ -24,13 +24,14 @@ struct hm_table_endpoint {
     struct hm_addr addr;
     uint32_t weight; /* 1 .. HM_TABLE_WEIGHT_MAX */
     enum hm_table_state state;
-    bool removed;        /* the endpoint's host failed, and the removal brake keeps it as suspect */
-    bool failing;        /* the endpoint's check has not passed, or nothing listens on its port */
-    bool is_timed_out;   /* the check fails for lack of a response */
-    bool is_port_unseen; /* the host has not yet seen the endpoint's port open */
-    bool is_backup;      /* the endpoint gets requests only while no other endpoint works */
-    bool is_local;       /* the endpoint has the address of this nginx's node */
-    struct hm_name host; /* the host that announced the endpoint */
+    bool removed;      /* the endpoint's host failed, and the removal brake keeps it as suspect */
+    bool failing;      /* the endpoint's check has not passed, or nothing listens on its port */
+    bool is_timed_out; /* the check fails for lack of a response */
+    bool is_unresponsive; /* the leader has marked the endpoint's host */
+    bool is_port_unseen;  /* the host has not yet seen the endpoint's port open */
+    bool is_backup;       /* the endpoint gets requests only while no other endpoint works */
+    bool is_local;        /* the endpoint has the address of this nginx's node */
+    struct hm_name host;  /* the host that announced the endpoint */
     bool is_located;
     struct hm_location location; /* location of the host; valid if is_located */
     /* The traits that a name needs for this endpoint to serve it (core/service/site_selection.h).

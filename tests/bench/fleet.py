@@ -220,7 +220,8 @@ def goals_table(results):
     table.add("longest turn of an event loop in any scenario",
               max(longest_turn_ms(simulated[scenario]) for scenario in SCENARIOS if scenario in simulated), "ms")
     for scenario, name, goal in ("rack", "a rack", 5), ("third", "a third of the machines", 15):
-        add(scenario, "gone_s", f"{name} loses power: removed, or retained by the removal brake", "s", goal)
+        add(scenario, "gone_s", f"{name} loses power: clients leave the instances that have healthy siblings", "s", goal)
+        add(scenario, "removed_s", f"  {scenario}: removed, or retained by the removal brake", "s")
         add(scenario, "failed_hosts", f"  {scenario}: failed hosts", "")
         add(scenario, "braked_hosts", f"  {scenario}: hosts that the removal brake retains", "")
         add(scenario, "released_s", f"  {scenario}: all are out of DNS and nginx", "s")
@@ -256,7 +257,8 @@ def comparison_table(own, other, peer):
              ("steady", "latency_p99_ms", "a change reaches the last server, p99", "ms"),
              ("steady", "latency_max_ms", "a change reaches the last server, max", "ms"),
              ("steady", "turn_ms", "longest turn of an event loop since the start", "ms"),
-             ("rack", "gone_s", "a rack loses power: out of DNS and nginx", "s"),
+             ("rack", "gone_s", "a rack loses power: clients leave its instances", "s"),
+             ("rack", "removed_s", "a rack loses power: removed", "s"),
              ("steady", "server_mib", "private memory of a control node with DNS", "MiB"),
              ("steady", "nginx_mib", "private memory of nginx's node", "MiB"),
              ("steady", "host_mib", "private memory of a host, max", "MiB"),

@@ -262,11 +262,13 @@ class Measurement:
                 for resolver in self.resolvers:
                     until("the rack is not in DNS", lambda: not names & resolver.ports(service).keys(), TIMEOUT_S)
             if self.system.nginx_pid:
-                until("the rack is not in nginx",
-                      lambda: not any(names & ports.keys() for ports in self.system.routing_table().values()), TIMEOUT_S)
+                until("nginx avoids the rack",
+                      lambda: not any(names & ports.keys() for ports in self.system.routing_table(state="passing").values()), TIMEOUT_S)
             gone_s = time.monotonic() - began
+            until("the rack is removed", lambda: names <= self.system.removed().keys(), TIMEOUT_S)
+            removed_s = time.monotonic() - began
             time.sleep(WATCH_S)
-        return {"gone_s": gone_s, "failed_hosts": len(rack)}
+        return {"gone_s": gone_s, "removed_s": removed_s, "failed_hosts": len(rack)}
 
     def run_scenario(self, scenario):
         """Returns the figures of a scenario, and what the oracles have counted meanwhile."""

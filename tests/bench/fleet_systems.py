@@ -210,14 +210,14 @@ class Hivemind(System):
         names = [*(self.SERVER_NAMES[number] for number in self.servers), "edge"]
         return max(int(self.status(name)["longest_busy_us"]) for name in names) / 1000
 
-    def routing_table(self, address=NGINX_ADDRESS):
-        """Returns {service: {host: port}}; nothing until the table is complete."""
+    def routing_table(self, address=NGINX_ADDRESS, state=None):
+        """Returns {service: {host: port}}; nothing until the table is complete. `state` selects some endpoints."""
         with contextlib.closing(http.client.HTTPConnection(address, timeout=30)) as connection:
             connection.request("GET", "/")
             response = connection.getresponse()
             services = json.load(response)["services"] if response.status == 200 else []
         return {service["name"]: {endpoint["host"]: int(endpoint["address"].rpartition(":")[2])
-                                  for endpoint in service["endpoints"]} for service in services}
+                                  for endpoint in service["endpoints"] if state in (None, endpoint["state"])} for service in services}
 
 
 class Consul(System):

@@ -27,29 +27,28 @@ CALM_S, IDLE_S = 10, 15
 WARM_UP = 20       # events; after these, redundant gossip links have been pruned
 EVENT_S = 5        # an event that has not reached all nodes after this time counts as lost
 DATA_BYTES = 400   # event payload; larger than any packet of an idle cluster
-STALL_S = 0.6      # a node that is unresponsive for more than about 1.3 s is removed
+STALL_S = 0.6      # `bench stalls` has longer stalls
 STALLING_S = 20
-SETTINGS = (f"A stall lasts about {STALL_S} s. Hivemind removes a node that is unresponsive for more than about 1.3 s, so longer "
-            "stalls would cause removals.",
+SETTINGS = (f"A stall lasts about {STALL_S} s.",
             "Hivemind's nodes have the additional role of tests/bench/reporter.c. Serf's events are sent with -coalesce=false.")
 
 GOALS = {  # (unit, Hivemind's goal); a dictionary limits the goal to certain cluster sizes
     "joined": ("s", {100: 0.5}), "private": ("MiB", 0.7), "pss": ("MiB", 0.7), "idle": ("B/s", 200),
     "lost": ("events", 0), "unmeasured": ("failures", 0),
-    "killed": ("s", 0.25), "silent": ("s", 2), "false": ("nodes", 0), "event": ("ms", {100: 60}),
+    "killed": ("s", 0.25), "false": ("nodes", 0), "event": ("ms", {100: 60}),
     "payloads": ("", {100: 1.1})}
 NAMES = {
     "joined": "time until all nodes have joined", "private": "private memory per node", "pss": "PSS per node",
     "idle": "idle traffic per node",
     "idle_first": "idle traffic per initial node (control node)",
-    "silent": "Machine failure detected by all nodes, median", "silent_worst": "Machine failure detected by all nodes, max",
+    "silent": "Machine failure to removal on all nodes, median", "silent_worst": "Machine failure to removal on all nodes, max",
     "killed": "Daemon crash detected by all nodes, median", "killed_worst": "Daemon crash detected by all nodes, max",
     "false": "false removals while a third of the nodes stall",
     "event": "event delivered to all nodes, median", "event_worst": "event delivered to all nodes, max",
     "lost": "events not delivered to all nodes in 5 s",
     "unmeasured": "failure rounds that timed out (excluded above)",
     "payloads": "copies of an event per node"}
-UNITS = {"lost": "events", "unmeasured": "failures", "idle_first": "B/s", "killed_worst": "s", "silent_worst": "s", "event_worst": "ms"}
+UNITS = {"lost": "events", "unmeasured": "failures", "idle_first": "B/s", "killed_worst": "s", "silent": "s", "silent_worst": "s", "event_worst": "ms"}
 
 
 def progress(text):

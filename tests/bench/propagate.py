@@ -3,6 +3,9 @@ cost of its nodes. Compares with Serf where possible. Everything runs on this ma
 latency. The client polls continuously and occupies one CPU."""
 
 import argparse
+import contextlib
+import http.client
+import json
 import os
 import signal
 import sys
@@ -71,8 +74,9 @@ class Bench(Cluster):
     def configure(self, host, name):
         """Writes the host's configuration, with the node name `name` and a data directory for that name."""
         text = HOST.format(host=host, name=name, dir=self.dir, net=self.net, address=self.address(host))
+        text += f"services:\n  - name: shared\n    port: {BACKEND_PORT}\n"
         if host == VICTIM:
-            text += f"services:\n  - name: victim\n    port: {BACKEND_PORT}\n"
+            text += f"  - name: victim\n    port: {BACKEND_PORT}\n"
         (self.dir / f"{host}.yaml").write_text(text)
 
     def address(self, host):
@@ -96,6 +100,11 @@ class Bench(Cluster):
 
     def dns_client(self, server, name, kind):
         return Dns(self.net + ("11" if server == "dns-1" else "12"), 5353, name, kind)
+
+    def count_passing(self, service):
+        with contextlib.closing(http.client.HTTPConnection(self.net + "21", 8080, timeout=30)) as connection:
+            connection.request("GET", "/hivemind")
+            return next(one["passing"] for one in json.load(connection.getresponse())["services"] if one["name"] == service)
 
     def http_client(self, service):
         return Http(self.net + "21", ROUTES[service], service)
@@ -165,20 +174,24 @@ class Victim:
         self.here["nginx"] = lambda: self.http.query() == 200
         self.gone = {what: lambda c=c: not c.query() for what, c in self.dns.items()}
         self.gone["nginx"] = lambda: self.http.query() != 200
+        self.shared = {server: self.cluster.dns_client(server, "shared.demo.test", A) for server in SERVERS}
+        self.here |= {f"{server} shared": lambda c=c: len(c.query()) == 2 for server, c in self.shared.items()}
+        self.left = {f"{server} shared": lambda c=c: len(c.query()) == 1 for server, c in self.shared.items()}
+        self.left["nginx shared"] = lambda: self.cluster.count_passing("shared") == 1
         race(self.here, time.monotonic(), pause=0.001)
 
     def close(self):
-        for client in [self.http, *self.dns.values()]:
+        for client in [self.http, *self.dns.values(), *self.shared.values()]:
             client.close()
 
     def dies(self, number):
-        """Sends the signal `number` to the host. Returns the seconds until DNS and nginx have removed the host. A
-        stopped process does not reject packets, like a machine that has lost power."""
+        """Sends the signal `number` to the host. Returns the seconds until DNS and nginx avoid its instance that has a healthy
+        sibling, and until they have removed the host. A stopped process does not reject packets, like a machine that has lost power."""
         if len(self.removals) > 1:
             time.sleep(max(0, self.removals[-2] + 11 - time.monotonic()))
         start = time.monotonic()
         self.cluster.processes[VICTIM].send_signal(number)
-        took, _ = race(self.gone, start, pause=0.0005)
+        took, _ = race(self.left | self.gone, start, pause=0.0005)
         self.removals.append(time.monotonic())
         self.cluster.kill(VICTIM)
         self.close()
@@ -187,7 +200,7 @@ class Victim:
         self.cluster.start(VICTIM)
         self.watch(name)
         self.cluster.settled()
-        return max(took.values())
+        return max(took[what] for what in self.left), max(took[what] for what in self.gone)
 
 
 def crashes(cluster, serf, figures, rounds):
@@ -201,10 +214,11 @@ def crashes(cluster, serf, figures, rounds):
     victim.close()
     for what, percent in (("median", 50), ("max", 100)):
         peer = percentile(peers, percent)
-        figures.add(f"Machine failure to removal from DNS and nginx, {what}", percentile(silent, percent), "s",
-                    2 if percent == 100 else None, "serf (crash)", peer)
-        figures.add(f"Daemon crash to removal from DNS and nginx, {what}", percentile(killed, percent), "s",
-                    2 if percent == 100 else None, "serf", peer)
+        for name, times, peer_name in ("Machine failure", silent, "serf (crash)"), ("Daemon crash", killed, "serf"):
+            left, removed = (percentile(list(values), percent) for values in zip(*times))
+            figures.add(f"{name} until clients leave an instance that has a healthy sibling, {what}", left, "s",
+                        2 if percent == 100 else None, peer_name, peer)
+            figures.add(f"{name} to removal, {what}", removed, "s", None, peer_name, peer)
 
 
 def leaders(cluster, figures, rounds):

@@ -1,13 +1,13 @@
-"""Counts the false removals of machines that stall, and measures the time to detect a machine that fails.
+"""Counts the false removals of machines that stall, and measures how long a failed machine is used, and remains a member.
 
-Each scenario gets a new cluster of three servers and 40 hosts. Hivemind runs with defaults, and with `unresponsive_grace: 4s`.
+Each scenario gets a new cluster of three servers and 40 hosts. Hivemind has its default settings.
 A stall is SIGSTOP followed by SIGCONT. All systems get the same schedule of stalls, while services change five times per second.
 
   slow-hosts  four hosts stall independently for 1 to 3 s, and then run for 2 to 6 s
   hypervisor  one server and a third of the hosts stall together for 2 to 4 s, and then run for 5 to 8 s
-  power       five hosts that have never stalled lose power, one after the other
+  power       five hosts lose power, one after the other
 
-The exit code is 1 if a measurement failed, and 3 if Hivemind removed a node twice."""
+The exit code is 1 if a measurement failed, and 3 if Hivemind removed a node that stalled."""
 
 import argparse
 import collections
@@ -39,13 +39,6 @@ WITNESS = 2  # this server never stalls
 StallGroup = collections.namedtuple("StallGroup", "processes stalled_s running_s")
 
 
-class HivemindWithGrace(Hivemind):
-    name = "hivemind, grace 4s"
-
-    def start_server(self, number, roles="control, dns", settings=", unresponsive_grace: 4s"):
-        super().start_server(number, roles, settings)
-
-
 def group_slow_hosts(system):
     return [StallGroup([system.hosts[host]], (1, 3), (2, 6)) for host in range(4)]
 
@@ -55,11 +48,12 @@ def group_hypervisor(system):
     return [StallGroup(guests, (2, 4), (5, 8))]
 
 
-ROWS = {"removals": ("false removals", "", None),
-        "repeats": ("most removals of one node", "", 1),
+ROWS = {"removals": ("false removals", "", 0),
         "missing": ("polls in which DNS lacks a running service", "%", None),
-        "median": ("removal from DNS, median", "s", None),
-        "max": ("removal from DNS, max", "s", None)}
+        "left_median": ("clients leave an instance that has a healthy sibling, median", "s", None),
+        "left_max": ("clients leave an instance that has a healthy sibling, max", "s", None),
+        "removed_median": ("removal, median", "s", None),
+        "removed_max": ("removal, max", "s", None)}
 
 
 def stall_repeatedly(group, choices, stop):
@@ -98,17 +92,22 @@ def measure_stalls(list_groups, measurement, options):
         task.result()
     measurement.wait_until_served(measurement.healthy_hosts())
     counts = (system.removed_at(WITNESS) - earlier).values()
-    return {"removals": sum(counts), "repeats": max(counts, default=0), "missing": polling.result()}
+    return {"removals": sum(counts), "missing": polling.result()}
 
 
 def measure_detection(measurement, _options):
-    resolver, times_s = measurement.resolvers[WITNESS], []
+    """`web` runs on every host. A probe service has one instance, which DNS keeps until the removal."""
+    resolver, left_s, removed_s = measurement.resolvers[WITNESS], [], []
     for host in range(FAILED_HOSTS):
+        began = time.monotonic()
         measurement.system.hosts[host].send_signal(signal.SIGSTOP)
-        _, took_s = until(f"the removal of host{host}", lambda host=host: not resolver.ports(f"probe-{host}"), TIMEOUT_S)
-        times_s.append(took_s)
+        until(f"clients leave host{host}", lambda host=host: f"host{host}" not in resolver.ports("web"), TIMEOUT_S)
+        left_s.append(time.monotonic() - began)
+        until(f"the removal of host{host}", lambda host=host: not resolver.ports(f"probe-{host}"), TIMEOUT_S)
+        removed_s.append(time.monotonic() - began)
         time.sleep(FAILURE_GAP_S)
-    return {"median": statistics.median(times_s), "max": max(times_s)}
+    return {"left_median": statistics.median(left_s), "left_max": max(left_s),
+            "removed_median": statistics.median(removed_s), "removed_max": max(removed_s)}
 
 
 SCENARIOS = {"slow-hosts": functools.partial(measure_stalls, group_slow_hosts),
@@ -151,10 +150,9 @@ def main():
     try:
         for scenario in options.scenarios:
             consul = measure_scenario(create_consul, scenario, options) if options.consul else {}
-            for setting, system in ("defaults", Hivemind), ("grace 4s", HivemindWithGrace):
-                for key, value in measure_scenario(system, scenario, options).items():
-                    name, unit, goal = ROWS[key]
-                    figures.add(f"{scenario}, {setting}: {name}", value, unit, goal, "consul" if consul else None, consul.get(key))
+            for key, value in measure_scenario(Hivemind, scenario, options).items():
+                name, unit, goal = ROWS[key]
+                figures.add(f"{scenario}: {name}", value, unit, goal, "consul" if consul else None, consul.get(key))
     except (Failed, OSError, subprocess.SubprocessError) as failure:
         print(f"bench stalls: measurement failed: {failure}", file=sys.stderr)
         return 1

@@ -28,6 +28,7 @@ struct fleet_options {
     uint32_t unreachable_hosts;
     uint32_t changes_per_s;
     uint32_t slowdown;
+    uint32_t grace_ms;
     bool control_has_dns;
     bool is_deterministic;
     bool is_verbose;
@@ -159,6 +160,10 @@ void fleet_views_audit(void);
 bool fleet_views_show(const struct crowd_node *node, const uint16_t *least);
 /* Returns true if a view of the node has an instance of the host. */
 bool fleet_views_have_host(const struct crowd_node *node, uint32_t host);
+/* Returns true if the node's catalog has the leader's mark on the host. */
+bool fleet_views_is_marked(const struct crowd_node *node, uint32_t host);
+/* Returns true if the node is a DNS server whose answers reflect its whole catalog. */
+bool fleet_views_have_built_all(const struct crowd_node *node);
 
 /* ---- fleet_scenarios.c ---- */
 

@@ -226,6 +226,7 @@ static void configure_node(struct crowd_node *node)
     if (is_control) {
         crowd_add_role(node, &fleet.control_role, NULL);
         node->config.bootstrap = true;
+        node->config.unresponsive_grace_ms = fleet.options.grace_ms;
         node->config.control_sides = &fleet.control_sides;
     }
     if (is_dns) {

@@ -21,6 +21,7 @@ static const char usage[] =
     "  --control-dns    the control nodes are DNS servers too\n"
     "  --rate N         changes per second (200)\n"
     "  --slowdown N     simulate CPUs that are N times slower (1)\n"
+    "  --grace MS       the grace period of unresponsive members (8000)\n"
     "  --seed N         (1)\n"
     "  --deterministic  charge fixed costs instead of measuring CPU time\n"
     "  --export DIR     write the keys and the started control nodes' data to DIR\n"
@@ -72,13 +73,15 @@ static struct fleet_options parse_options(int argc, char **argv, const char **ex
                                           {"export", required_argument, NULL, 'e'},
                                           {"verbose", no_argument, NULL, 'v'},
                                           {"slowdown", required_argument, NULL, 'S'},
+                                          {"grace", required_argument, NULL, 'G'},
                                           {0}};
     struct fleet_options options = {.seed = 1,
                                     .hosts = 1000,
                                     .dns_servers = 10,
                                     .nginx_nodes = 10,
                                     .changes_per_s = 200,
-                                    .slowdown = 1};
+                                    .slowdown = 1,
+                                    .grace_ms = HM_UNRESPONSIVE_GRACE_MS};
     for (int letter; (letter = getopt_long(argc, argv, "", known, NULL)) != -1;) {
         switch (letter) {
         case 'h':
@@ -104,6 +107,9 @@ static struct fleet_options parse_options(int argc, char **argv, const char **ex
             break;
         case 's':
             options.seed = parse_number(0, UINT32_MAX);
+            break;
+        case 'G':
+            options.grace_ms = parse_number(0, 600000);
             break;
         case 'S':
             options.slowdown = parse_number(1, SLOWDOWN_MAX);

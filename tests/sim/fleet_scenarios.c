@@ -20,7 +20,7 @@
 #define STEADY_MS 65000u
 #define OUTAGE_MS 60000u
 /* How long the oracles keep watching after a disturbance: longer than it takes to remove a node. */
-#define WATCH_MS 10000u
+#define WATCH_MS 12000u
 /* How long the failed leader stays down. It needs a snapshot afterwards, in a large cluster. */
 #define LEADER_DOWN_MS 15000u
 #define RACK_HOSTS     40u
@@ -545,21 +545,43 @@ static bool is_braked(const struct crowd_node *server, uint32_t host)
     return served && served->braked;
 }
 
-static bool serves_failed_host(const struct crowd_node *server, bool counts_braked)
+/* A DNS server keeps marked instances that are the majority of their service, as the brake does. */
+static bool is_avoided(const struct crowd_node *server, uint32_t host)
 {
-    return HM_FIND(failed_hosts, failed_count, host,
-                   fleet_views_have_host(server, *host) &&
-                       (counts_braked || !is_braked(server, *host)));
+    return !fleet_views_have_host(server, host) || is_braked(server, host) ||
+           (fleet_views_is_marked(server, host) && fleet_views_have_built_all(server));
+}
+
+static bool is_released(const struct crowd_node *server, uint32_t host)
+{
+    return !fleet_views_have_host(server, host) &&
+           !hm_catalog_host(hm_node_catalog(server->node), &fleet_host(host)->id);
+}
+
+static bool is_removed(const struct crowd_node *server, uint32_t host)
+{
+    return is_released(server, host) || is_braked(server, host);
+}
+
+static bool are_all_failed_hosts(const struct crowd_node *server,
+                                 bool (*holds)(const struct crowd_node *server, uint32_t host))
+{
+    return !HM_FIND(failed_hosts, failed_count, host, !holds(server, *host));
+}
+
+static bool are_failed_hosts_avoided(void)
+{
+    return ALL_SERVERS(node, are_all_failed_hosts(node, is_avoided));
+}
+
+static bool are_failed_hosts_removed(void)
+{
+    return ALL_SERVERS(node, are_all_failed_hosts(node, is_removed));
 }
 
 static bool are_failed_hosts_gone(void)
 {
-    return ALL_SERVERS(node, !serves_failed_host(node, true));
-}
-
-static bool are_failed_hosts_gone_or_braked(void)
-{
-    return ALL_SERVERS(node, !serves_failed_host(node, false));
+    return ALL_SERVERS(node, are_all_failed_hosts(node, is_released));
 }
 
 /* Cuts the power of the first `count` healthy hosts. The hosts of a service, and the neighbors on a
@@ -578,7 +600,9 @@ static void fail_hosts(size_t count)
         }
     }
     uint64_t began = fleet.crowd.world.now;
-    report("gone_s", "", run_until(are_failed_hosts_gone_or_braked, "failed hosts are removed"));
+    report("gone_s", "", run_until(are_failed_hosts_avoided, "clients avoid the failed hosts"));
+    (void)run_until(are_failed_hosts_removed, "failed hosts are removed");
+    report("removed_s", "", seconds_since(began));
     const struct crowd_node *leader = wait_for_leader();
     report("failed_hosts", "", (double)failed_count);
     report("braked_hosts", "",

@@ -22,7 +22,7 @@ class Fleet(unittest.TestCase):
         code, results = simulate(40, "start", "rack", "third")
         self.assertEqual((code, results), simulate(40, "start", "rack", "third"))
         self.assertEqual(code, 0)
-        for scenario, figure, goal in ("start", "served_s", 60), ("rack", "gone_s", 5), ("third", "gone_s", 15):
+        for scenario, figure, goal in ("start", "served_s", 60), ("rack", "gone_s", 5), ("third", "gone_s", 15), ("rack", "removed_s", 15):
             self.assertTrue(0 < results[scenario][figure] <= goal, (scenario, results[scenario]))
 
     def test_the_messages_of_servers_do_not_grow_with_the_cluster(self):
@@ -43,7 +43,7 @@ class Fleet(unittest.TestCase):
             self.assertLess(results["start"]["served_s"], 150, option)
 
     def test_the_oracles_notice_slow_servers(self):
-        runs = [simulate(40, "--slowdown", str(slowdown), "start") for slowdown in (400, 600, 1000)]
+        runs = [simulate(40, "--slowdown", str(slowdown), "--grace", "0", "start") for slowdown in (400, 600, 1000)]
         for fault in "removals", "timeouts":
             self.assertTrue(any(code == 1 and results["start"][fault] for code, results in runs), fault)
 

@@ -1,6 +1,7 @@
 /* Reads the answer maps and the routing tables of the fleet, as a query or a request would. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
+#include "core/node/catalog/catalog.h"
 #include "dns_processor/role/subsystems.h"
 #include "ngx_hivemind/routing/table.h"
 #include "tests/node_inside.h"
@@ -146,8 +147,11 @@ static void read_source(const struct fleet_view *view, const struct fleet_servic
                      hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&service->name)) &&
                      hm_table_find(&reading, &key, &route);
     for (uint32_t i = 0; has_route && hm_route_endpoint(&route, i, &endpoint); i++) {
-        note_endpoint((struct endpoint){crowd_slot(&endpoint.addr), version_of(endpoint.addr.port)},
-                      by_host);
+        uint32_t slot = crowd_slot(&endpoint.addr);
+        /* Requests avoid a marked endpoint, which DNS omits. */
+        if (!endpoint.is_unresponsive || fleet_is_healthy(&fleet.crowd.nodes[slot])) {
+            note_endpoint((struct endpoint){slot, version_of(endpoint.addr.port)}, by_host);
+        }
     }
 }
 
@@ -173,6 +177,17 @@ static void set_version(struct fleet_view *view, uint32_t instance, uint16_t ver
     }
 }
 
+bool fleet_views_is_marked(const struct crowd_node *node, uint32_t host)
+{
+    return hm_catalog_is_marked(hm_node_catalog(node->node), &fleet_host(host)->id);
+}
+
+/* DNS omits a slow host while it is marked, which is no step back in time. */
+static bool is_falsely_marked(const struct fleet_view *view, uint32_t host)
+{
+    return fleet_is_healthy(fleet_host(host)) && fleet_views_is_marked(view->node, host);
+}
+
 /* Updates a view from its source. Returns true if an instance has changed. */
 static bool read_service(struct fleet_view *view, const struct fleet_service *service,
                          uint16_t *by_host)
@@ -184,7 +199,8 @@ static bool read_service(struct fleet_view *view, const struct fleet_service *se
     read_source(view, service, by_host);
     HM_EACH(service->instances, service->instance_count, instance) {
         uint16_t version = by_host[*instance / FLEET_SERVICES];
-        if (version != view->versions[*instance]) {
+        if (version != view->versions[*instance] &&
+            (version || !is_falsely_marked(view, *instance / FLEET_SERVICES))) {
             set_version(view, *instance, version);
             has_changed = true;
         }
@@ -290,4 +306,12 @@ bool fleet_views_have_host(const struct crowd_node *node, uint32_t host)
     return HM_FIND(fleet.views, fleet.view_count, view,
                    view->node == node &&
                        memcmp(&view->versions[host * FLEET_SERVICES], absent, sizeof absent) != 0);
+}
+
+bool fleet_views_have_built_all(const struct crowd_node *node)
+{
+    const struct hm_dns *dns = node->node->modules[node->config.module_count - 1].state;
+    return HM_FIND(fleet.views, fleet.view_count, view,
+                   view->node == node && view->source == FLEET_A) &&
+           hm_dns_rebuild_queue_is_empty(&dns->synthesis.queue);
 }

@@ -56,7 +56,6 @@ static void configure(struct crowd_node *node, bool old)
 {
     crowd_add_role(node, &roles[node->slot < CONTROLS ? 0 : node->slot < FIRST_HOST ? 1 : 2], NULL);
     node->config.removal_brake_ms = 1;
-    node->config.has_unresponsive_grace = true; /* an automatic period could hide a false removal */
     node->config.feature = old ? HM_FEATURE_LEVEL : HM_FEATURE_LEVEL + 1;
 }
 

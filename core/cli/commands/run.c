@@ -149,6 +149,7 @@ static void set_node(const struct hm_settings *settings, const struct hm_node_lo
         .name = location->name,
         .role_count = settings->role_count,
         .serve_joins = hm_conf_flag(settings->root, "serve_joins"),
+        .unresponsive_grace_ms = HM_UNRESPONSIVE_GRACE_MS,
         .restart_grace_ms = hm_conf_duration(settings->root, "restart_grace"),
         .key_id = node->key_id, /* a reload does not change the cluster key */
         .token = node->token,
@@ -172,7 +173,6 @@ static void set_node(const struct hm_settings *settings, const struct hm_node_lo
             node->voters_target = (uint32_t)hm_conf_integer(section, "voters");
             node->removal_brake_ms = hm_conf_duration(section, "removal_brake");
             node->unresponsive_grace_ms = hm_conf_duration(section, "unresponsive_grace");
-            node->has_unresponsive_grace = hm_conf_is_set(section, "unresponsive_grace");
         }
     }
 }

@@ -405,6 +405,22 @@ static void check_lost_services(struct report *report, json_t *seen)
     }
 }
 
+/* One stall is no problem, but the time counts toward an alert. A host that is frozen most of the
+ * time would otherwise be invisible. */
+static void check_unresponsive_services(struct report *report)
+{
+    const struct hm_service_survey *all = &report->survey->services;
+    if (!report->survey->is_for_alerts) {
+        return;
+    }
+    HM_EACH(all->unresponsive_services, all->unresponsive_service_count, service) {
+        add_missing_service(report, service, HM_CAUSE_UNRESPONSIVE);
+        hm_problem_set_detail(&report->list, "the hosts of all its working instances do not "
+                                             "respond. They may be paused or overloaded");
+        hm_problem_set_command(&report->list, NULL, "hivemind services %s", service->text);
+    }
+}
+
 static void check_absent_service(struct report *report, json_t *seen, const struct hm_name *service)
 {
     if (!mark_missing_service(report, seen, service)) {
@@ -484,6 +500,7 @@ static void check_services(struct report *report)
         check_absent_service(report, missing, service);
     }
     check_lost_services(report, missing);
+    check_unresponsive_services(report);
     HM_EACH(all->routes, all->route_count, route) {
         check_route(report, missing, route);
     }

@@ -139,6 +139,9 @@ void hm_service_survey_add_outages(struct hm_service_survey *survey,
             HM_APPEND(survey->lost_services, survey->lost_service_count) = outage->service;
         } else if (outage->cause == HM_CAUSE_NO_INSTANCE) {
             HM_APPEND(survey->absent_services, survey->absent_service_count) = outage->service;
+        } else if (outage->cause == HM_CAUSE_UNRESPONSIVE) {
+            HM_APPEND(survey->unresponsive_services, survey->unresponsive_service_count) =
+                outage->service;
         }
     }
 }
@@ -188,6 +191,7 @@ void hm_service_survey_fini(struct hm_service_survey *survey)
     hm_free(survey->site_outages);
     hm_free(survey->lost_services);
     hm_free(survey->absent_services);
+    hm_free(survey->unresponsive_services);
     json_decref(survey->unavailable_names);
     json_decref(survey->expired_services);
     json_decref(survey->expired_sites);

@@ -43,6 +43,8 @@ struct hm_service_survey {
     size_t lost_service_count;
     struct hm_name *absent_services; /* unavailable with the cause HM_CAUSE_NO_INSTANCE */
     size_t absent_service_count;
+    struct hm_name *unresponsive_services; /* listed with the cause HM_CAUSE_UNRESPONSIVE */
+    size_t unresponsive_service_count;
     /* Objects with lower-case names as keys, or NULL before the first page. */
     json_t *service_names; /* the values are indexes in `services` */
     json_t *host_names;

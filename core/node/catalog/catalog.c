@@ -202,21 +202,33 @@ static void apply_committed(struct hm_catalog *catalog, struct hm_catalog_entry 
     }
 }
 
-/* Sets the brake and suspicion state of a host, and reports its services if the state has
- * changed. */
-static void set_suspicion(struct hm_catalog *catalog, struct hm_catalog_entry *entry, bool braked,
-                          hm_ms suspect_until)
+/* Reports the changes of a host's brake, suspicion and mark since `before`. */
+static void notify_liveness(struct hm_catalog *catalog, struct hm_catalog_entry *entry,
+                            const struct hm_catalog_host *before)
 {
-    bool differs = entry->host.braked != braked || !entry->host.suspect_until != !suspect_until;
-    struct hm_catalog_host before = entry->host;
+    const struct hm_catalog_host *host = &entry->host;
+    bool has_mark_changed = !host->unresponsive_until != !before->unresponsive_until;
+    if (!has_mark_changed && host->braked == before->braked &&
+        hm_catalog_is_suspect(host) == hm_catalog_is_suspect(before)) {
+        return;
+    }
+    hm_host_table_reindex(&catalog->entries, entry, before);
+    if (host->config && !catalog->is_reloading) {
+        hm_config_changes_report_services(host->config, catalog->changed, catalog->context);
+    }
+    if (has_mark_changed) {
+        notify_roles(catalog, entry->roles, entry->role_count, NULL, 0);
+    }
+}
+
+static void set_braked(struct hm_catalog *catalog, struct hm_catalog_entry *entry, bool braked)
+{
+    const struct hm_catalog_host before = entry->host;
     entry->host.braked = braked;
-    entry->host.suspect_until = suspect_until;
-    if (differs) {
-        hm_host_table_reindex(&catalog->entries, entry, &before);
+    if (braked) {
+        entry->host.unresponsive_until = 0;
     }
-    if (differs && entry->host.config && !catalog->is_reloading) {
-        hm_config_changes_report_services(entry->host.config, catalog->changed, catalog->context);
-    }
+    notify_liveness(catalog, entry, &before);
 }
 
 /* Returns true if the host's config record still exists. Members and records arrive through
@@ -245,11 +257,11 @@ void hm_catalog_refresh(struct hm_catalog *catalog, const struct hm_id *host)
             entry = hm_host_table_add(&catalog->entries, host);
         }
         entry->seen = true;
-        set_suspicion(catalog, entry, member == &was, entry->host.suspect_until);
+        set_braked(catalog, entry, member == &was);
         update_member(catalog, entry, member);
         apply_committed(catalog, entry);
     } else if (entry && recorded) {
-        set_suspicion(catalog, entry, false, entry->host.suspect_until);
+        set_braked(catalog, entry, false);
     } else if (entry) {
         drop_host(catalog, entry);
     }
@@ -276,8 +288,7 @@ void hm_catalog_refresh_lite(struct hm_catalog *catalog, const struct hm_name *n
     struct hm_braked braked;
     entry->seen = true;
     entry->host.lease_holder = lite.lease_holder;
-    set_suspicion(catalog, entry, hm_view_braked(catalog->view, &lite.id, &braked),
-                  entry->host.suspect_until);
+    set_braked(catalog, entry, hm_view_braked(catalog->view, &lite.id, &braked));
     update_member(catalog, entry, &like);
     apply_committed(catalog, entry);
 }
@@ -445,13 +456,37 @@ static void expire_at(struct hm_catalog *catalog, hm_ms at)
     }
 }
 
+static void set_suspicion(struct hm_catalog *catalog, struct hm_catalog_entry *entry,
+                          hm_ms suspect_until, hm_ms unresponsive_until)
+{
+    const struct hm_catalog_host before = entry->host;
+    entry->host.suspect_until = suspect_until;
+    entry->host.unresponsive_until = unresponsive_until;
+    expire_at(catalog, suspect_until);
+    expire_at(catalog, unresponsive_until);
+    notify_liveness(catalog, entry, &before);
+}
+
 void hm_catalog_suspect(struct hm_catalog *catalog, const struct hm_id *host, hm_ms until)
 {
     struct hm_catalog_entry *entry = hm_host_table_find(&catalog->entries, host);
     if (entry) {
-        set_suspicion(catalog, entry, entry->host.braked, until);
-        expire_at(catalog, until);
+        set_suspicion(catalog, entry, until, until ? entry->host.unresponsive_until : 0);
     }
+}
+
+void hm_catalog_mark(struct hm_catalog *catalog, const struct hm_id *host, hm_ms until)
+{
+    struct hm_catalog_entry *entry = hm_host_table_find(&catalog->entries, host);
+    if (entry && !entry->host.braked && hm_members_find(&catalog->view->members, host)) {
+        set_suspicion(catalog, entry, entry->host.suspect_until, until);
+    }
+}
+
+bool hm_catalog_is_marked(const struct hm_catalog *catalog, const struct hm_id *host)
+{
+    const struct hm_catalog_entry *entry = hm_host_table_find(&catalog->entries, host);
+    return entry && entry->host.unresponsive_until;
 }
 
 void hm_catalog_start_grace_period(struct hm_catalog *catalog, hm_ms until)
@@ -510,11 +545,12 @@ void hm_catalog_tick(struct hm_catalog *catalog, hm_ms now)
             catalog->next_expiry = now;
             continue;
         }
-        if (entry->host.suspect_until <= now) {
-            set_suspicion(catalog, entry, entry->host.braked, 0);
+        const struct hm_catalog_host *host = &entry->host;
+        if (hm_catalog_is_suspect(host)) {
+            set_suspicion(catalog, entry, host->suspect_until > now ? host->suspect_until : 0,
+                          host->unresponsive_until > now ? host->unresponsive_until : 0);
         }
         expire_at(catalog, entry->grace_until);
-        expire_at(catalog, entry->host.suspect_until);
     }
 }
 

@@ -20,12 +20,19 @@ struct hm_catalog_host {
     struct hm_version version;           /* version of the served config */
     struct hm_version committed;         /* newest committed version; 0, 0: none yet */
     const struct hm_host_config *config; /* decoded; without addresses, `addr` is used */
-    hm_ms suspect_until; /* when the suspicion of the host expires; 0: not suspect */
+    hm_ms suspect_until;      /* when the suspicion of the host expires; 0: not suspect */
+    hm_ms unresponsive_until; /* when the leader's mark expires; 0: no mark, as for a braked host */
     /* The host failed, but the removal brake keeps serving it. */
     bool braked;
     /* For a lite client, the node that holds its lease; none: the host is a member. */
     struct hm_id lease_holder;
 };
+
+/* Returns true if an observer suspects the host, or the leader has marked it as unresponsive. */
+static inline bool hm_catalog_is_suspect(const struct hm_catalog_host *host)
+{
+    return host->suspect_until || host->unresponsive_until;
+}
 
 struct hm_catalog; /* opaque */
 struct hm_indexed_service;
@@ -72,9 +79,14 @@ bool hm_catalog_next_shared(const struct hm_catalog *catalog, size_t *cursor,
 void hm_catalog_write_config(const struct hm_catalog *catalog, const struct hm_id *host,
                              struct hm_buf *out);
 
-/* Marks the host as suspect until `until`, or clears the mark if `until` is 0. */
+/* Makes the host suspect until `until`. The value 0 refutes the suspicion, and ends a mark too. */
 void hm_catalog_suspect(struct hm_catalog *catalog, const struct hm_id *host, hm_ms until);
-/* Expires suspicions, grace periods and withdrawn virtual hosts. Call this at
+/* Marks a member as unresponsive until `until`, or ends the mark if `until` is 0. Does nothing if
+ * the host is not a member. */
+void hm_catalog_mark(struct hm_catalog *catalog, const struct hm_id *host, hm_ms until);
+/* Returns true if the member is marked, even if it announces nothing. */
+bool hm_catalog_is_marked(const struct hm_catalog *catalog, const struct hm_id *host);
+/* Expires suspicions, marks, grace periods and withdrawn virtual hosts. Call this at
  * hm_catalog_deadline(). */
 void hm_catalog_tick(struct hm_catalog *catalog, hm_ms now);
 hm_ms hm_catalog_deadline(const struct hm_catalog *catalog);

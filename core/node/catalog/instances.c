@@ -24,21 +24,26 @@ void hm_catalog_drop_addresses(struct hm_host_config *config, const struct hm_ad
 struct hm_instance_facts hm_catalog_facts_of(const struct hm_catalog_host *host,
                                              const struct hm_service *service)
 {
-    return hm_instance_facts_of(service, host->suspect_until != 0, host->braked);
+    struct hm_instance_facts facts =
+        hm_instance_facts_of(service, hm_catalog_is_suspect(host), host->braked);
+    facts.is_unresponsive = host->unresponsive_until != 0;
+    return facts;
 }
 
 struct hm_catalog_instance hm_catalog_instance_of(const struct hm_catalog_host *host,
                                                   const struct hm_service *service)
 {
     enum hm_instance_condition condition =
-        hm_condition_of(service, host->suspect_until != 0, host->braked);
+        hm_condition_of(service, hm_catalog_is_suspect(host), host->braked);
+    bool passes = !service->checked || service->health == HM_HEALTH_PASSING;
     return (struct hm_catalog_instance){
         .host = host,
         .service = service,
         .condition = condition,
         .served = condition <= HM_CONDITION_FAILING,
-        .healthy = !service->checked || service->health == HM_HEALTH_PASSING,
-        .suspect = host->suspect_until != 0 || host->braked,
+        .healthy = passes && !host->unresponsive_until,
+        .suspect = hm_catalog_is_suspect(host) || host->braked,
+        .unresponsive = passes && host->unresponsive_until,
         .reason = condition == HM_CONDITION_HEALTHY ? "" : hm_condition_text(condition),
     };
 }

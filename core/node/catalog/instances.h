@@ -16,6 +16,7 @@ struct hm_catalog_instance {
      * served instance is healthy. */
     bool healthy;
     bool suspect;       /* used only if there is no other instance */
+    bool unresponsive;  /* not healthy only because the leader has marked the host */
     const char *reason; /* why the instance is not served, or what is unusual; may be "" */
 };
 

@@ -28,6 +28,7 @@ struct hm_module_instance hm_module_hosts_instance(const struct hm_catalog_insta
                                        .served = instance->served,
                                        .healthy = instance->healthy,
                                        .suspect = instance->suspect,
+                                       .unresponsive = instance->unresponsive,
                                        .reason = instance->reason,
                                        .tags = names_of(service->tags),
                                        .tag_count = service->tags_count};

@@ -88,6 +88,10 @@ static void add_service(const struct hm_catalog *catalog, const struct hm_indexe
                                .alerts = hm_instance_set_is_down(&service->all)};
         return;
     }
+    if (hm_instance_set_is_unresponsive(&service->all)) {
+        HM_APPEND(out->items, out->count) =
+            (struct hm_outage){.service = offer->name, .cause = HM_CAUSE_UNRESPONSIVE};
+    }
     HM_EACH(service->sites, service->site_count, site) {
         if (site->role == HM_SITE_ROLE_SITE) {
             add_site(catalog, offer, site->vhost, false, out);

@@ -41,6 +41,9 @@ void hm_pushed_services_on_message(struct hm_node *node, const struct hm_sender 
  * node or from this node's SWIM engine. */
 void hm_suspicion_hints_on_hint(struct hm_node *node, const struct hm_sender *sender,
                                 const struct hm_message *message);
+/* Handles the leader's message `unresponsive`. */
+void hm_suspicion_hints_on_marks(struct hm_node *node, const struct hm_sender *sender,
+                                 const struct hm_message *message);
 /* Rejects a records_pull from a member that may not read the records. Only a control node with a
  * quorum responds, because other nodes may not know the member's roles yet. */
 void hm_initial_sync_deny(struct hm_node *node, const struct hm_peer *from, uint64_t call);

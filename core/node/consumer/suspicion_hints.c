@@ -1,5 +1,6 @@
 /* Suspicion hints report that a member does not respond to its observers. Consumers prefer other
- * instances until the member responds or the control plane decides, for at most HM_HINT_MS. */
+ * instances until the member responds or the control plane decides, for at most HM_HINT_MS. After
+ * its decision, the leader marks the member as unresponsive until the removal. */
 #include "core/node/catalog/catalog.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/runtime/io_queue.h"
@@ -8,6 +9,7 @@
 #define SHARES_MAX 8u /* fan-out: consumers that one node notifies */
 /* Up to this number of nodes that replicate the records, every observer sends every hint. */
 #define FEW_READERS 12u
+#define MARK_MS     5000u /* how long a mark lasts; the leader repeats it every second */
 
 /* Forwards a hint to the next `onward` consumers on the ring. These consumers are divided into
  * SHARES_MAX groups, and the first consumer of each group forwards the hint to the rest. No node
@@ -52,7 +54,7 @@ static bool is_redundant(const struct hm_node *node, const struct hm_hint *hint)
     }
     const struct hm_catalog_host *host = hm_catalog_host(node->catalog, &hint->target);
     return !host || (hint->suspected ? host->suspect_until > node->now + HM_HINT_MS / 2
-                                     : host->suspect_until == 0);
+                                     : !hm_catalog_is_suspect(host));
 }
 
 /* Returns true if this node's own hint is worth a datagram to every consumer. With many consumers,
@@ -82,5 +84,21 @@ void hm_suspicion_hints_on_hint(struct hm_node *node, const struct hm_sender *se
     }
     if (message->hint.onward) {
         forward_hint(node, &message->hint);
+    }
+}
+
+/* A node that receives a mark is evidently running, and so ignores a mark on itself. */
+void hm_suspicion_hints_on_marks(struct hm_node *node, const struct hm_sender *,
+                                 const struct hm_message *message)
+{
+    const struct hm_unresponsive *marks = &message->unresponsive;
+    if (!node->catalog) {
+        node->dropped++;
+        return;
+    }
+    HM_EACH(marks->members, marks->members_count, member) {
+        if (!hm_id_equal(&member->id, &node->id)) {
+            hm_catalog_mark(node->catalog, &member->id, marks->marked ? node->now + MARK_MS : 0);
+        }
     }
 }

@@ -1,29 +1,29 @@
 /* Removes failed members: passes reports to the decision engine
- * (core/gossip/failure_decision.h), and proposes its decisions to the log. */
+ * (core/gossip/failure_decision.h), sends its marks, and proposes its decisions to the log. */
 #include "core/node/control/member_removal.h"
 
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/node/cluster_repair/cluster_repair.h"
-#include "core/node/control/join_requests.h"
 #include "core/node/control/member_removal_internal.h"
 #include "core/node/control/proposals.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
+#include "core/state/feature_hold.h"
 #include "core/state/outage_records.h"
+#include "core/wire/feature.h"
 
 #include <string.h>
 
 #define BATCH_MAX    1024u
 #define CONTROLS_MAX 8u /* control nodes that probe a member with few observers */
 
+#define MARKS_MAX 64u /* capacity of the message `unresponsive` */
+
 #define STOPS_MAX       4096u  /* further graceful stops are recorded as failures */
 #define STOP_REMOVAL_MS 60000u /* time for the removal after the grace period has ended */
-
-#define AUTOMATIC_GRACE_MS 4000u /* for a member that has paused recently */
-#define OVERLOAD_GRACE_MS  8000u /* for all members, while the cluster is overloaded */
 
 #define RELEASE_EVERY_MS  500u
 #define RELEASE_AGAIN_MS  50u /* after a request, which may have released only one batch */
@@ -84,59 +84,19 @@ static bool find_family(void *context, const struct hm_id *id, struct hm_id *out
     return true;
 }
 
-static hm_ms choose_grace_ms(void *context, const struct hm_id *id)
-{
-    const struct hm_node *node = context;
-    if (node->config.has_unresponsive_grace) {
-        return node->config.unresponsive_grace_ms;
-    }
-    /* Each false removal would add two events and a join to the load. */
-    if (hm_join_requests_is_overloaded(node) ||
-        hm_failure_decision_is_unreliable(&node->member_removal->decision, node->now)) {
-        return OVERLOAD_GRACE_MS;
-    }
-    uint64_t time_ms = hm_participant_time(node->control.log, node->now);
-    bool has_paused = hm_pause_history_has_paused(&node->member_removal->pauses, id, time_ms);
-    return has_paused ? AUTOMATIC_GRACE_MS : 0;
-}
-
-void hm_member_removal_on_event(struct hm_node *node, const struct hm_event *event,
-                                const struct hm_message *body)
-{
-    uint64_t absence_ms;
-    if (node->control.state) {
-        (void)hm_pause_history_record(&node->member_removal->pauses, body, event->time_ms,
-                                      &absence_ms);
-    }
-}
-
-void hm_member_removal_on_state_replaced(struct hm_node *node)
-{
-    uint64_t oldest;
-    uint64_t newest;
-    hm_state_events_held(node->control.state, &oldest, &newest);
-    for (uint64_t index = oldest; index <= newest; index++) {
-        HM_LOCAL(hm_arena, arena);
-        const struct hm_event *event = hm_state_event(node->control.state, index);
-        struct hm_message body;
-        if (hm_message_decode_first(event->body, &arena, &body) == HM_OK) {
-            hm_member_removal_on_event(node, event, &body);
-        }
-    }
-}
-
 static void start_failures(struct hm_node *node)
 {
     node->member_removal->started_at = node->now;
-    hm_failure_decision_init(&node->member_removal->decision,
-                             &(struct hm_failure_decision_config){.self = node->id,
-                                                                  .gone_max = BATCH_MAX,
-                                                                  .grace_ms = choose_grace_ms,
-                                                                  .context = node,
-                                                                  .observers = list_observers,
-                                                                  .controls = list_control_nodes,
-                                                                  .member = find_member,
-                                                                  .family = find_family});
+    hm_failure_decision_init(
+        &node->member_removal->decision,
+        &(struct hm_failure_decision_config){.self = node->id,
+                                             .gone_max = BATCH_MAX,
+                                             .grace_ms = node->config.unresponsive_grace_ms,
+                                             .context = node,
+                                             .observers = list_observers,
+                                             .controls = list_control_nodes,
+                                             .member = find_member,
+                                             .family = find_family});
 }
 
 /* Returns the report in an observer's message. A suspicion is also treated as a report. */
@@ -362,10 +322,49 @@ static void propose_removals(struct hm_node *node)
     }
 }
 
+/* Sends a message directly to every node that has a catalog and knows marks. Nobody relays marks,
+ * so a plain member cannot hide the instances of other members. */
+static void send_to_catalogs(struct hm_node *node, const struct hm_message *message)
+{
+    const struct hm_members *members = &node->view->members;
+    size_t count = members->state_rings.count;
+    HM_AUTO_FREE uint32_t *numbers = hm_alloc(count, sizeof *numbers);
+    HM_LOCAL(hm_buf, bytes);
+    hm_message_encode(&bytes, message);
+    count =
+        hm_rings_neighbors(&members->state_rings, 0, &(struct hm_id){{0}}, true, numbers, count);
+    HM_EACH(numbers, count, number) {
+        const struct hm_member *member = hm_members_at(members, *number);
+        if (hm_member_supported_level(member) >= HM_FEATURE_2_0) {
+            hm_io_queue_send_bytes(node, &(struct hm_peer){member->id, member->addr},
+                                   hm_buf_view(&bytes));
+        }
+    }
+}
+
+static void send_mark_list(struct hm_node *node, struct hm_node_ref *members, size_t count,
+                           bool is_unresponsive)
+{
+    for (size_t done = 0; done < count; done += MARKS_MAX) {
+        uint32_t size = (uint32_t)hm_min(count - done, MARKS_MAX);
+        send_to_catalogs(node, &HM_MSG(unresponsive, .members = members + done,
+                                       .members_count = size, .marked = is_unresponsive));
+    }
+}
+
+static void send_marks(struct hm_node *node)
+{
+    HM_LOCAL(hm_failure_marks, marks);
+    hm_failure_decision_marks(&node->member_removal->decision, node->now, &marks);
+    send_mark_list(node, marks.recovered, marks.recovered_count, false);
+    send_mark_list(node, marks.unresponsive, marks.unresponsive_count, true);
+}
+
 static void pump_failures(struct hm_node *node)
 {
     struct hm_effect effect;
     propose_removals(node);
+    send_marks(node);
     while (hm_io_queue_send_effects(node, &node->member_removal->decision.outbox, &effect)) {
     }
 }
@@ -438,7 +437,6 @@ static void free_failures(struct hm_node *node)
 {
     hm_failure_decision_fini(&node->member_removal->decision);
     hm_free(node->member_removal->stops);
-    hm_pause_history_fini(&node->member_removal->pauses);
 }
 
 void hm_member_removal_forget_member(struct hm_node *node, const struct hm_id *id)

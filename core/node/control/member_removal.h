@@ -22,13 +22,6 @@ uint64_t hm_member_removal_mark_of(uint64_t joined, const struct hm_addr *probed
  * before it restarts, the event is `member_stopped` instead of `member_failed`. */
 void hm_member_removal_note_stop(struct hm_node *node, const struct hm_member_stops *stop);
 
-/* On a control node, records the pauses of members (core/state/pause_history.h), which cause an
- * automatic grace period. `body` is the decoded body of a committed event. */
-void hm_member_removal_on_event(struct hm_node *node, const struct hm_event *event,
-                                const struct hm_message *body);
-/* Finds the pauses in the retained events, after a snapshot has replaced the state. */
-void hm_member_removal_on_state_replaced(struct hm_node *node);
-
 /* Discards the failure reports about the member `id`. */
 void hm_member_removal_forget_member(struct hm_node *node, const struct hm_id *id);
 /* Discards all failure reports, because this node is no longer the leader. */

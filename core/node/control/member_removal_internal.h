@@ -2,7 +2,6 @@
 #pragma once
 
 #include "core/node/control/member_removal.h"
-#include "core/state/pause_history.h"
 
 /* A graceful stop that a member has announced. The failure detector discards that knowledge when
  * the member's machine stops responding, which happens before the removal. */
@@ -21,6 +20,4 @@ struct hm_member_removal {
     hm_ms reserved_at;
     struct hm_announced_stop *stops; /* at most one for each member */
     size_t stop_count;
-    struct hm_pause_history
-        pauses; /* on all control nodes, because any of them can become the leader */
 };

@@ -280,6 +280,16 @@ static void survey_instance(void *context, const struct hm_catalog_instance *ins
     }
 }
 
+/* An unresponsive instance keeps passing while its service has nothing better, because clients of
+ * the Consul API use only passing instances. */
+static bool is_passing(const struct page_builder *builder,
+                       const struct hm_catalog_instance *instance)
+{
+    bool is_needed =
+        instance->unresponsive && hm_instance_set_is_unresponsive(&builder->availability->all);
+    return instance->served && (instance->healthy || is_needed);
+}
+
 static bool is_selected(const struct page_builder *builder,
                         const struct hm_catalog_instance *instance)
 {
@@ -292,7 +302,7 @@ static bool is_selected(const struct page_builder *builder,
     if (selection->with_vhosts && !is_published) {
         return false;
     }
-    if (selection->not_passing && instance->served && instance->healthy) {
+    if (selection->not_passing && is_passing(builder, instance)) {
         return false;
     }
     if (builder->is_resumed && is_host_before(instance->host, &selection->from)) {
@@ -333,7 +343,7 @@ static void add_entry(struct page_builder *builder, const struct hm_catalog_inst
                                     .verdict = (uint8_t)of_service.verdict,
                                     .cause = (uint8_t)of_service.cause,
                                     .split = builder->split_record,
-                                    .passing = instance->served && instance->healthy,
+                                    .passing = is_passing(builder, instance),
                                     .tags = service->tags,
                                     .tags_count = service->tags_count,
                                     .vhosts = service->vhosts,

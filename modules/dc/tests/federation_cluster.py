@@ -20,7 +20,7 @@ class DC(cluster.Cluster):
         join = ", ".join(netns.address for netns in self.namespaces)
         for i, netns in enumerate(self.namespaces):
             node = self.add(f"c{i}", PORT, roles, text + f"join: [{join}]\ndc: {{key_file: {federation}, near: [sto, typo]}}\n" +
-                            ("control: {bootstrap: true}\n" if i == 0 else ""), host=netns.address)
+                            f"control: {{bootstrap: {str(i == 0).lower()}, unresponsive_grace: 0s}}\n", host=netns.address)
             node.inside = netns.inside
             node.start()
 

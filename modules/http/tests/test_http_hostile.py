@@ -24,7 +24,7 @@ QUICK_S = 5  # where seconds are lost, the machine is busy; where a client is wa
 def start_two(cluster, http_text="", text="", inside=()):
     """A control node, and a host with the API: (control node, host, port)."""
     ports = free_ports(3)
-    first = cluster.add("a", ports[0], "control", "control: {bootstrap: true}\n").start()
+    first = cluster.add("a", ports[0], "control", "control: {bootstrap: true, unresponsive_grace: 0s}\n").start()
     until("the first one is healthy", first.is_healthy)
     node = cluster.add("b", ports[1], "host, http", f"join: ['127.0.0.1:{ports[0]}']\n{text}"
                        f"http: {{listen: '127.0.0.1:{ports[2]}'{http_text}}}\n")

@@ -18,7 +18,7 @@ def three(cluster, net=None, http=None, data=None, env=None):
     addresses = [netns.address for netns in net.namespaces] if net else ["127.0.0.1"] * 3
     ports = [9610] * 3 if net else free_ports(3)
     joins = ", ".join(f"{address}:{port}" for address, port in zip(addresses, ports))
-    text = f"join: [{joins}]\ncontrol: {{bootstrap: true}}\n"
+    text = f"join: [{joins}]\ncontrol: {{bootstrap: true, unresponsive_grace: 0s}}\n"
     tokens = cluster.dir / "tokens"
     tokens.write_text(f"{TOKEN} admin\n{BOB} write blog/inbox:*\n{ONE_ROW} write blog/a\n")
     tokens.chmod(0o600)

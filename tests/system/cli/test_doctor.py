@@ -189,7 +189,7 @@ class World:
         for path in PRIVATE:
             self.make_private(stack, path)
         pathlib.Path("/etc/resolv.conf").write_text("nameserver 10.9.0.4\noptions timeout:1\n")
-        self.controls = [Machine(self, netns, f"control-{i}", "control", "control: {bootstrap: true}\n")
+        self.controls = [Machine(self, netns, f"control-{i}", "control", "control: {bootstrap: true, unresponsive_grace: 0s}\n")
                          for i, netns in enumerate(net.namespaces[:3], 1)]
         self.web = Machine(self, net.namespaces[3], "web", "host, dns",
                            f"services: [{{name: web, port: 8080}}]\n"

@@ -347,7 +347,7 @@ def test_a_machine_with_nginx_can_be_renamed():
 
         # It dies, and returns when its successor has its name.
         second.cut_power()
-        until("it is removed", lambda: names() == ["m1"])
+        until("it is removed", lambda: names() == ["m1"], 60)
         # A token with several uses cannot take over the name of another machine.
         done = third.run(f"hivemind join --name m2 {token}", check=False)
         assert done.returncode == 1 and "belongs to another machine" in done.stderr, done
@@ -488,7 +488,7 @@ def test_a_lost_control_node_is_replaced():
         assert re.search(r"^vip +m2$", expected, re.M) and "store" not in expected, expected
 
         lost.cut_power()
-        until("it is no member", lambda: len(controls(first)) == 2)
+        until("it is no member", lambda: len(controls(first)) == 2, 60)
         for command in ("status", "control status", "doctor"):
             expected = first.run(f"hivemind {command}", check=False).stdout
             print("\n".join(expected.splitlines()[:12]))

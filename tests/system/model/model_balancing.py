@@ -104,7 +104,7 @@ class Pool:
         if instance in others and self.rank(instance) != "last_resort":
             return [instance], may_fail
         is_regular = self.has_share(instance) and not instance.backup
-        if self.state.passes_check(instance) and is_regular:
+        if self.state.passes_check(instance) and is_regular and self.state.condition(instance) != "suspect":
             return [instance], False
         if others and self.rank(others[0]) == "primary":
             return others, may_fail
@@ -130,6 +130,7 @@ def working_instances(state, service):
 def dns_instances(state, service):
     """DNS ignores splits, and fails open."""
     working = working_instances(state, service)
+    working = [instance for instance in working if state.condition(instance) == "healthy"] or working  # a paused host is marked
     if any(state.condition(instance) == "healthy" and not instance.backup for instance in working):
         return [instance for instance in working if not instance.backup]
     return working or [instance for instance in state.instances(service) if state.condition(instance) == "failing"]

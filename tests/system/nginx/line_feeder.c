@@ -7,7 +7,7 @@
  *    tuned NAME SERVICE         a virtual host with a route, whose service has sticky sessions
  *    commit                     publishes the table, and returns the status ("ok")
  *
- * STATE is passing, suspect or draining; failing and braked mean suspect for that reason.
+ * STATE is passing, suspect or draining; failing, marked and braked mean suspect for that reason.
  * The UDP socket echoes datagrams. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
@@ -94,7 +94,9 @@ static enum hm_status add(struct client *client, char *line)
     endpoint.is_located = hm_location_read(location, &endpoint.location);
     endpoint.failing = strcmp(state, "failing") == 0;
     endpoint.removed = strcmp(state, "braked") == 0;
-    const char *state_name = endpoint.failing || endpoint.removed ? "suspect" : state;
+    endpoint.is_unresponsive = strcmp(state, "marked") == 0;
+    const char *state_name =
+        endpoint.failing || endpoint.is_unresponsive || endpoint.removed ? "suspect" : state;
     while (strcmp(hm_table_state_name(endpoint.state), state_name) != 0) {
         if (++endpoint.state == HM_TABLE_STATES) {
             return HM_BAD_ARGUMENT;

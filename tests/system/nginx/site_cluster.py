@@ -108,9 +108,9 @@ class Sites(contextlib.ExitStack):
     """A control node, two hosts and two nginx instances. `services` is added to the first host's configuration. With
     `tokens`, {token: permission and scopes}, the control node is also a host, and has the HTTP API on the port `api`."""
 
-    def __init__(self, services="", tokens=None):
+    def __init__(self, services="", tokens=None, grace="8s"):
         super().__init__()
-        self.services, self.tokens = services, tokens
+        self.services, self.tokens, self.grace = services, tokens, grace
 
     def __enter__(self):
         namespaces.enter()
@@ -122,8 +122,8 @@ class Sites(contextlib.ExitStack):
                 (cluster.dir / "tokens").touch(0o600)
                 (cluster.dir / "tokens").write_text("".join(f"{token} {grant}\n" for token, grant in self.tokens.items()))
                 roles, api = f"{roles}, host, http", f"http: {{listen: '127.0.0.1:{self.api}', tokens: {cluster.dir}/tokens}}\n"
-            self.control = cluster.add("c1", control, roles, f"{api}control: {{bootstrap: true}}\ndns: {{listen: ['127.0.0.1:{self.dns}'], "
-                                       "zones: [{name: corp.internal}]}\n").start()
+            self.control = cluster.add("c1", control, roles, f"{api}control: {{bootstrap: true, unresponsive_grace: {self.grace}}}\n"
+                                       f"dns: {{listen: ['127.0.0.1:{self.dns}'], zones: [{{name: corp.internal}}]}}\n").start()
             until("the control node is ready", self.control.is_healthy)
             self.hosts = [cluster.add(f"h{i}", port, "host", f"join: ['127.0.0.1:{control}']\n{self.services * (i == 0)}").start()
                           for i, port in enumerate(ports)]

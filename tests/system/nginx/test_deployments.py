@@ -317,7 +317,7 @@ def check_prefix_removal(sites):
 
 def test_traffic_splits_work_as_documented():
     services = "services: [{name: spare, port: 1, backup: true}]"
-    with Deployment(services, TOKENS) as sites:
+    with Deployment(services, TOKENS, grace="0s") as sites:
         follow_manual(sites)
         check_refusals(sites)
         check_api(sites)

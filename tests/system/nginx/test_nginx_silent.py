@@ -168,3 +168,27 @@ def test_requests_leave_a_suspect_machine_only_if_it_is_unresponsive(nginx, mach
         machine.query("/go")
     until("the other requests are answered", lambda: not slow.waits() and not order.waits())
     expect([slow.answer, order.answer], [(200, "well"), (200, "ill 4")])
+
+
+def test_requests_leave_a_marked_machine_only_for_a_passing_instance(nginx, machines):
+    """Both services have an instance on the silent machine, and only `ill` has another instance."""
+    _, ill = machines
+    port = start_backend()
+    vhosts = "vhost well.example well", "vhost ill.example ill"
+    expect(nginx.feed(ill.endpoint("well"), ill.endpoint("ill"), *vhosts), "ok")
+    staying, leaving = (Person(nginx, "/wait", site) for site in ("well.example", "ill.example"))
+    until("the requests have arrived", lambda: ill.query("/count") == "2")
+    ill.cut()
+    first = Person(nginx, "/", "well.example")
+    expect(nginx.feed(ill.endpoint("well", "marked"), ill.endpoint("ill", "marked"), f"endpoint ill 127.0.0.1:{port} 1 passing h", *vhosts), "ok")
+    until("the request with an alternative has left", lambda: not leaving.waits())
+    expect(leaving.answer, (200, str(port)))
+    later = [Person(nginx, "/", "well.example") for _ in range(5)]
+    sessions = [Session(nginx, "well", b"GET / HTTP/1.0\r\n\r\n") for _ in range(5)]
+    later[-1].join(0.2)
+    ill.heal()
+    ill.query("/go")
+    until("the other requests are answered", lambda: not any(person.waits() for person in (staying, first, *later)))
+    expect({person.answer for person in (staying, first, *later)}, {(200, "ill")})
+    until("the sessions have ended", lambda: not any(session.is_open() for session in sessions))
+    assert all(session.got.endswith(b"ill") for session in sessions)

@@ -244,6 +244,22 @@ def watch_problems(node, env=ENVIRONMENT):
         yield expect
 
 
+@pytest.mark.full
+def test_a_frozen_host_alerts_without_a_removal():
+    with Cluster() as cluster:
+        ports = free_ports(2)
+        control = cluster.add("c1", ports[0], "control", "control: {bootstrap: true, unresponsive_grace: 10m}\n").start()
+        until("c1 is ready", control.is_healthy)
+        host = cluster.add("h1", ports[1], "host", f"join: ['127.0.0.1:{ports[0]}']\nservices: [{{name: shop, port: 80}}]\n").start()
+        until("shop is registered", lambda: control.json("services"))
+        with watch_problems(control) as expect:
+            host.signal(signal.SIGSTOP)
+            expect("+service_down:shop")
+            assert control.members() == ["c1", "h1"]
+            host.signal(signal.SIGCONT)
+            expect("-service_down:shop")
+
+
 def test_a_crash_loop_sends_one_alert():
     with Cluster() as cluster:
         observer = Observer(cluster)

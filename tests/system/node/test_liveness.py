@@ -5,6 +5,7 @@ import signal
 import socket
 import time
 
+import dnsquery
 from cluster import DEADLINE_S, Cluster, free_ports, hivemind, until
 
 
@@ -39,6 +40,32 @@ def test_grace_postpones_a_pause_but_not_a_crash():
         assert control.members() == ["c1", "h1"]
         host.kill()
         until("the crashed host is removed", lambda: control.members() == ["c1"])
+
+
+def test_a_stalled_host_is_a_last_resort():
+    """By default, clients leave a stalled instance that has a healthy sibling, and keep an only instance."""
+    with Cluster() as cluster:
+        control_port, dns_port, *ports = free_ports(4)
+        control = cluster.add("c1", control_port, "control, dns", "control: {bootstrap: true}\n"
+                              f"dns: {{listen: ['127.0.0.1:{dns_port}'], zones: [{{name: home.arpa, none_healthy: nodata}}]}}\n").start()
+        until("c1 is ready", control.is_healthy)
+        services = "{name: web, port: 81}, {name: only, port: 81}", "{name: web, port: 82}"
+        stalled, _ = (cluster.add(f"h{i}", port, "host", f"join: ['127.0.0.1:{control_port}']\nservices: [{services[i]}]\n").start()
+                      for i, port in enumerate(ports))
+
+        def resolve(service):
+            _, records = dnsquery.lookup(("127.0.0.1", dns_port), f"_{service}._tcp.home.arpa", dnsquery.SRV)[:2]
+            return {int.from_bytes(data[4:6], "big") for _, _, data in records}
+
+        until("all instances are served", lambda: (resolve("web"), resolve("only")) == ({81, 82}, {81}))
+        stalled.signal(signal.SIGSTOP)
+        until("clients leave the stalled host", lambda: resolve("web") == {82})
+        assert resolve("only") == {81}
+        listed = {(one["service"], one["condition"], one["served"]) for one in control.json("services") if one["host"] == "h0"}
+        assert listed == {("web", "suspect", False), ("only", "suspect", True)}
+        stalled.signal(signal.SIGCONT)
+        until("clients return", lambda: resolve("web") == {81, 82})
+        assert not control.logged("member failed")
 
 
 def test_doctor_suggests_grace():

@@ -30,10 +30,10 @@ def begin(cluster, stack):
     stack.callback(net.close)
     join = ", ".join(netns.address for netns in net.namespaces[:3])
     for (name, role), netns in zip(ROLES.items(), net.namespaces):
-        text = {"control": "",
+        text = {"control": "control: {unresponsive_grace: 0s}\n",
                 "dns": f"dns: {{listen: ['{netns.address}:5353'], zones: [{{name: home.arpa}}]}}\n",
                 "host": "services: [{name: web, port: 80}]\n"}[role]
-        text = "control: {bootstrap: true}\n" if name == "c1" else f"join: [{join}]\n{text}"
+        text = "control: {bootstrap: true, unresponsive_grace: 0s}\n" if name == "c1" else f"join: [{join}]\n{text}"
         node = cluster.add(name, PORT, role, text, host=netns.address)
         node.inside = netns.inside
         node.start()

@@ -4,6 +4,7 @@ docs/how-to/upgrade-from-1.3.md."""
 import contextlib
 import http.client
 import json
+import signal
 import subprocess
 import threading
 import time
@@ -341,6 +342,24 @@ def test_machines_with_all_roles_keep_proxying_and_roll_back_after_finalization(
         operator.roll_back()
         assert read_releases(cluster) == {previous_release.VERSION}
         await_shop(cluster)
+
+
+def test_a_host_of_1_3_stalls_without_a_removal():
+    with UpgradeCluster() as cluster:
+        control, = cluster.add_controls(1, "control, dns")
+        old_server = cluster.add_machine("d1", "dns")
+        stalled, other = (cluster.add_machine(name, "host", "services: [{name: web, port: 80}]") for name in ("h1", "h2"))
+        cluster.start_all()
+        Operator(cluster).upgrade_control_nodes()
+        cluster.await_health()
+        both = [stalled.address, other.address]
+        until("both instances are served", lambda: cluster.resolve([control], f"web.{ZONE}") == both)
+        stalled.signal(signal.SIGSTOP)
+        until("the host is marked", lambda: cluster.resolve([control], f"web.{ZONE}") == [other.address])
+        assert cluster.resolve([old_server], f"web.{ZONE}") == both
+        stalled.signal(signal.SIGCONT)
+        until("the mark has ended", lambda: cluster.resolve([control], f"web.{ZONE}") == both)
+        assert "member_failed" not in run_ok(control, "events", "--host", "h1")
 
 
 # ---- guards ----

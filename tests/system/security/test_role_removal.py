@@ -12,7 +12,7 @@ SERVFAIL = 2
 def test_a_dns_server_without_its_role_stops_answering():
     for restarts in True, False:
         with Secure() as cluster:
-            c1 = cluster.found()
+            c1 = cluster.found(text="control: {unresponsive_grace: 0s}\n")
             cluster.admit("h1", "host", "services: [{name: web, port: 8080}]\n")
             server = cluster.admit("d1", "host, dns")
             until("it has a copy", lambda: is_served(server, "web") and (server.data / "state").exists())
@@ -33,7 +33,7 @@ def test_a_dns_server_without_its_role_stops_answering():
 
 def test_a_copy_that_cannot_be_removed_is_not_served():
     with Secure() as cluster:
-        c1 = cluster.found()
+        c1 = cluster.found(text="control: {unresponsive_grace: 0s}\n")
         server = cluster.admit("d1", "host, dns", "services: [{name: web, port: 8080}]\n")
         copy = server.data / "state"
         until("it has a copy", lambda: is_served(server, "web") and copy.exists())

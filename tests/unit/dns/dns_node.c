@@ -1,4 +1,5 @@
 #include "tests/unit/dns/dns_node.h"
+#include "core/private_api/availability_calls.h"
 
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
@@ -346,6 +347,12 @@ bool hm_module_vhost_is_denied(const struct hm_module_ctx *ctx, struct hm_bytes 
 {
     (void)ctx, (void)vhost, (void)why;
     return false;
+}
+
+bool hm_module_is_unresponsive(const struct hm_module_ctx *, struct hm_bytes member)
+{
+    return catalog.marked &&
+           memmem(catalog.marked, strlen(catalog.marked), member.data, member.size);
 }
 
 bool hm_module_is_site_unhealthy(const struct hm_module_ctx *, const struct hm_name *,

@@ -61,6 +61,7 @@ struct hm_catalog {
     bool suspects_nginx;   /* that consumer is suspected instead of drained */
     bool claims_nginx;     /* another host reports that consumer as healthy */
     uint16_t nginx_port;   /* port at 127.0.0.2; 127.0.0.3 uses port 80; 0: no nginx nodes */
+    const char *marked;    /* the names of the unresponsive members; may be NULL */
     size_t *vhost_lookups; /* counts lookups of virtual hosts, unless NULL */
 };
 

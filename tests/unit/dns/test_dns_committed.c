@@ -799,6 +799,21 @@ TEST(test_a_vhost_address_needs_a_current_approval)
     stop(&running);
 }
 
+TEST(test_sites_avoid_a_marked_nginx_unless_all_are_marked)
+{
+    struct running running = {0};
+    start_with_nginx(&running);
+    catalog.marked = "n1";
+    change(&running, HM_CHANGE_MEMBERS, HM_NGINX_ROLE);
+    expect_addresses(&running, "127.0.0.3", 1);
+    expect_committed(&running, 2);
+    catalog.marked = "n1 n2";
+    change(&running, HM_CHANGE_MEMBERS, HM_NGINX_ROLE);
+    expect_addresses(&running, "", 2);
+    catalog.marked = NULL;
+    stop(&running);
+}
+
 /* An IPv6-only VIP must not lock out IPv4-only clients. */
 TEST(test_an_ipv6_vip_does_not_lock_out_ipv4_clients)
 {

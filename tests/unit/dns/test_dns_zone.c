@@ -510,6 +510,33 @@ TEST(test_nested_zones_answer_independently)
     stop(&world);
 }
 
+/* In a row, `h` is a healthy instance, `f` a failing instance, and a digit an instance on that
+ * unresponsive host. */
+TEST(test_unresponsive_instances_are_a_last_resort)
+{
+    static const char *const rows[][2] = {{"h1", "h"},      {"1", "1"},    {"f1", "1"},
+                                          {"h12", "h"},     {"h111", "h"}, {"hh123", "hh123"},
+                                          {"hhh123", "hhh"}};
+    for (size_t row = 0; row < 2 * HM_COUNT(rows); row++) {
+        HM_LOCAL(hm_dns_targets, targets);
+        char selected[8] = "";
+        const char *instances = rows[row / 2][0];
+        for (uint8_t i = 0; instances[i]; i++) {
+            hm_dns_targets_add_instance(
+                &targets, &(struct hm_dns_instance){.addr = {4, {10, 0, 0, i}, 80},
+                                                    .served = true,
+                                                    .healthy = instances[i] == 'h',
+                                                    .unresponsive = instances[i] <= '9',
+                                                    .announcer = (uint32_t)instances[i]});
+        }
+        assert_true(hm_dns_targets_select(&targets, row % 2));
+        for (size_t i = 0; i < targets.instance_count; i++) {
+            selected[i] = (char)targets.instances[i].announcer;
+        }
+        assert_string_equal(selected, rows[row / 2][1]);
+    }
+}
+
 /* A service has more than 64 KiB of SRV records. The UDP response is truncated, and the TCP
  * response has as many records as fit. */
 TEST(test_an_oversized_srv_answer_is_cut_to_fit_tcp)

@@ -124,6 +124,8 @@ static void propose_random_request(struct large_cluster *cluster, struct hm_rand
     } else if (choice == 2) {
         hm_catalog_suspect(cluster->node->catalog, &id,
                            hm_random_chance(random, 500) ? HM_NEVER : 0);
+    } else if (choice == 3) {
+        hm_catalog_mark(cluster->node->catalog, &id, hm_random_chance(random, 500) ? HM_NEVER : 0);
     } else {
         change_host(random, &hosts[number]);
         large_cluster_join(cluster, number, number < 2 ? "nginx" : NULL);
@@ -174,6 +176,11 @@ static void check_catalog(const struct hm_catalog *catalog)
         assert_string_equal(hm_buf_text(&from_index), hm_buf_text(&from_configs));
         expected.services += from_configs.size > 0;
         expected.services_down += from_configs.size > 0 && !is_up;
+    }
+    struct hm_name lost;
+    for (size_t cursor = 0; hm_catalog_next_lost_service(catalog, &cursor, &lost);) {
+        expected.services++;
+        expected.services_down++;
     }
     hm_service_counts_tally(catalog, &tally);
     assert_memory_equal(tally.instances, expected.instances, sizeof tally.instances);

@@ -319,16 +319,11 @@ TEST(test_the_last_two_observers_are_enough, begin, end)
     assert_int_equal(gone(world), 1);
 }
 
-static hm_ms get_long_grace_ms(void *, const struct hm_id *)
-{
-    return 10000;
-}
-
 TEST(test_the_leader_probes_for_a_crash_when_the_grace_period_starts, begin, end)
 {
     struct world *world = *test_state;
     struct hm_peer target = peer_of(20);
-    world->verdict.config.grace_ms = get_long_grace_ms;
+    world->verdict.config.grace_ms = 10000;
     for (size_t i = 12; i < 20; i++) {
         report(world, i, 20, true);
     }
@@ -337,6 +332,46 @@ TEST(test_the_leader_probes_for_a_crash_when_the_grace_period_starts, begin, end
     assert_int_equal(world->requested[20][20], 1);
     hm_failure_decision_deny_grace(&world->verdict, world->now, &target.id);
     assert_int_equal(gone(world), 1);
+}
+
+static void report_by_all(struct world *world, size_t target, bool is_gone)
+{
+    for (size_t i = target - WATCH; i < target; i++) {
+        report(world, i, target, is_gone);
+    }
+    assert_int_equal(gone(world), 0);
+}
+
+static void expect_marks(struct world *world, size_t unresponsive, size_t recovered)
+{
+    HM_LOCAL(hm_failure_marks, marks);
+    hm_failure_decision_marks(&world->verdict, world->now, &marks);
+    assert_int_equal(marks.unresponsive_count, unresponsive);
+    assert_int_equal(marks.recovered_count, recovered);
+}
+
+TEST(test_marks_are_batched_repeated_and_ended, begin, end)
+{
+    struct world *world = *test_state;
+    world->verdict.config.grace_ms = 10000;
+    report_by_all(world, 20, true);
+    expect_marks(world, 1, 0);
+    report_by_all(world, 11, true);
+    expect_marks(world, 0, 0);
+    world->now += 100;
+    expect_marks(world, 1, 0);
+    world->now += 899;
+    expect_marks(world, 0, 0);
+    world->now += 1;
+    expect_marks(world, 2, 0);
+    report_by_all(world, 20, false);
+    world->now += 100;
+    expect_marks(world, 0, 1);
+    /* A removal must not end the mark before the nodes have the event. */
+    struct hm_peer removed = peer_of(11);
+    hm_failure_decision_forget(&world->verdict, &removed.id);
+    world->now += 1000;
+    expect_marks(world, 0, 0);
 }
 
 /* ---- thousands of inquiries ---- */
@@ -411,26 +446,4 @@ TEST(test_a_mass_failure_causes_few_further_messages_and_inquiries, begin, end)
     /* The remaining observers are not forgotten. */
     hm_failure_decision_tick(decision, world->now + 2100);
     assert_int_equal(decision->count, count - 100 + 30);
-}
-
-static void refute_suspicions(struct world *world, size_t count, hm_ms gap_ms)
-{
-    for (size_t i = 0; i < count; i++) {
-        report_failed_probe(world, 19, 20);
-        for (size_t observer = 12; observer < 20; observer++) {
-            report(world, observer, 20, false);
-        }
-        pass(world, gap_ms);
-    }
-}
-
-TEST(test_only_frequent_false_suspicions_indicate_an_overload, begin, end)
-{
-    struct world *world = *test_state;
-    refute_suspicions(world, 100, 500);
-    assert_false(hm_failure_decision_is_unreliable(&world->verdict, world->now));
-    refute_suspicions(world, 200, 100);
-    assert_true(hm_failure_decision_is_unreliable(&world->verdict, world->now));
-    pass(world, 30000);
-    assert_false(hm_failure_decision_is_unreliable(&world->verdict, world->now));
 }

@@ -103,3 +103,34 @@ TEST(occasional_failures_do_not_add_up, set_up, tear_down)
     }
     assert_true(choices_of_first(fixture) > 1);
 }
+
+/* Returns true if a new request may wait for a connection. */
+static bool connects(struct fixture *fixture)
+{
+    struct hm_table_endpoint chosen;
+    return choose(fixture, &(struct hm_balance_tries){0}, &chosen) == HM_OK;
+}
+
+TEST(requests_wait_for_the_connection_of_a_stalling_only_endpoint, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    struct hm_balance_tries slow = {0};
+    struct hm_table_endpoint only;
+    offer(fixture, 1, 0);
+    assert_int_equal(choose(fixture, &slow, &only), HM_OK);
+    hm_balance_note_slow(&fixture->balance, &fixture->target, &slow, fixture->now);
+    assert_true(connects(fixture)); /* the probe */
+    assert_false(connects(fixture));
+    only.state = HM_TABLE_SUSPECT;
+    only.sites = (struct hm_bytes){0};
+    for (int is_marked = 0; is_marked <= 1; is_marked++) {
+        struct hm_route_draft draft = {0};
+        only.is_unresponsive = is_marked;
+        hm_route_draft_add(&draft, &only);
+        assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
+        assert_true(connects(fixture) && connects(fixture));
+        fixture->now += 3000;
+        assert_true(connects(fixture));
+        assert_int_equal(connects(fixture), is_marked);
+    }
+}

@@ -410,7 +410,7 @@ TEST(test_a_node_that_is_partitioned_again_and_again_is_admitted)
     run_for(&cluster, 5000);
     for (size_t i = 0; i < 8; i++) {
         cluster.no_datagrams[6] = cluster.no_streams[6] = true;
-        run_for(&cluster, i == 0 ? 5000 : 10000); /* later cuts get the automatic grace period */
+        run_for(&cluster, 5000);
         assert_int_equal(members(&cluster, 0), 6);
         cluster.no_datagrams[6] = cluster.no_streams[6] = false;
         run_for(&cluster, 2000);

@@ -130,21 +130,6 @@ TEST(test_a_stall_is_an_overload_only_while_many_nodes_wait)
     finish(&cluster);
 }
 
-TEST(test_an_overloaded_leader_postpones_a_removal)
-{
-    struct cluster cluster = {0};
-    start_with_backlog(&cluster, 1000);
-    flood_with_joins(&cluster, 100);
-    cluster.dead[HOST] = true;
-    cluster.no_datagrams[HOST] = true;
-    cluster.no_streams[HOST] = true;
-    run_for(&cluster, 8000);
-    assert_int_equal(members(&cluster, DNS), SEVEN);
-    run_for(&cluster, 8000);
-    assert_int_equal(members(&cluster, DNS), SEVEN - 1);
-    finish(&cluster);
-}
-
 /* Returns true if the host ignores a digest for `call` that lacks the last `lag` events. */
 static bool ignores_digest(struct hm_node *host, uint64_t call, uint64_t lag)
 {

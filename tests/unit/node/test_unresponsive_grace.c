@@ -1,6 +1,8 @@
-/* Tests the setting `control.unresponsive_grace` and its automatic default on clusters of complete
- * nodes. */
+/* Tests the grace period of unresponsive members, and their marks, on clusters of complete nodes.
+ */
 #include "core/node/control/member_removal_internal.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/wire/feature.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 
@@ -9,8 +11,7 @@ enum { DNS = 3, FIRST_HOST = 5, SEEDS = 4, GRACE_MS = 20000, DETECTION_MS = 6000
 static void set_grace(struct cluster *cluster, hm_ms grace_ms)
 {
     for (size_t i = 0; i < DNS; i++) {
-        cluster->nodes[i]->config.unresponsive_grace_ms = grace_ms;
-        cluster->nodes[i]->config.has_unresponsive_grace = true;
+        cluster->nodes[i]->member_removal->decision.config.grace_ms = grace_ms;
     }
 }
 
@@ -113,137 +114,101 @@ TEST(test_a_shutdown_gets_no_grace)
     finish(&cluster);
 }
 
-/* ---- the automatic grace period ---- */
+/* ---- marks ---- */
 
-enum { STALL_MS = 4000, REJOIN_MS = 12000 };
+static bool is_marked(const struct cluster *cluster, size_t at, size_t number)
+{
+    return hm_catalog_is_marked(hm_node_catalog(cluster->nodes[at]), &cluster->nodes[number]->id);
+}
 
-/* Returns the time until a member is removed. */
-static hm_ms await_removal(struct cluster *cluster)
+/* Returns the time until the last DNS server has marked a member, or has removed it. */
+static hm_ms await_avoidance(struct cluster *cluster, size_t number)
 {
     hm_ms began = cluster->now;
-    while (members(cluster, DNS) == cluster->count) {
-        assert_true(cluster->now < began + GRACE_MS);
+    while (members(cluster, DNS + 1) == cluster->count && !is_marked(cluster, DNS + 1, number)) {
+        assert_true(cluster->now < began + DETECTION_MS);
         step(cluster);
     }
     return cluster->now - began;
 }
 
-/* Pauses a node until it is removed, lets it rejoin, and returns the time until the removal. */
-static hm_ms pause_until_removal(struct cluster *cluster, size_t number)
+TEST(test_a_mark_comes_as_early_as_a_removal_without_grace)
 {
-    set_paused(cluster, number, true);
-    hm_ms detection_ms = await_removal(cluster);
-    set_paused(cluster, number, false);
-    run_for(cluster, REJOIN_MS);
-    assert_int_equal(members(cluster, DNS), cluster->count);
-    return detection_ms;
+    hm_ms took[2];
+    for (size_t i = 0; i < 2; i++) {
+        struct cluster cluster = {0};
+        start_cluster(&cluster, 7);
+        set_grace(&cluster, i * HM_UNRESPONSIVE_GRACE_MS);
+        set_paused(&cluster, FIRST_HOST, true);
+        took[i] = await_avoidance(&cluster, FIRST_HOST);
+        assert_int_equal(members(&cluster, DNS + 1), 6 + i);
+        finish(&cluster);
+    }
+    assert_in_range(took[1], 1, took[0]);
 }
 
-static void start_with_one_pause(struct cluster *cluster)
-{
-    start_seven(cluster);
-    run_for(cluster, 31000 + 200 * cluster->seed);
-    assert_in_range(pause_until_removal(cluster, FIRST_HOST), 1, STALL_MS);
-}
-
-static void stall_without_removal(struct cluster *cluster)
-{
-    set_paused(cluster, FIRST_HOST, true);
-    run_without_removal(cluster, STALL_MS);
-    set_paused(cluster, FIRST_HOST, false);
-    run_without_removal(cluster, 2000);
-}
-
-TEST(test_only_a_node_that_has_paused_gets_grace)
+TEST(test_a_stall_commits_nothing_and_its_mark_ends_everywhere)
 {
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct cluster cluster = {.seed = seed};
-        start_with_one_pause(&cluster);
-        for (int stall = 0; stall < 5; stall++) {
-            stall_without_removal(&cluster);
+        start_cluster(&cluster, 7);
+        set_grace(&cluster, HM_UNRESPONSIVE_GRACE_MS);
+        uint64_t index = hm_node_view(cluster.nodes[0])->index;
+        set_paused(&cluster, FIRST_HOST, true);
+        (void)await_avoidance(&cluster, FIRST_HOST);
+        run_without_removal(&cluster, 6000); /* longer than one mark lasts */
+        for (size_t at = 0; at < FIRST_HOST; at++) {
+            assert_true(is_marked(&cluster, at, FIRST_HOST));
+            assert_false(is_marked(&cluster, at, FIRST_HOST + 1));
         }
-        run_without_removal(&cluster, REJOIN_MS);
-        assert_in_range(pause_until_removal(&cluster, FIRST_HOST + 1), 1, STALL_MS);
-        assert_in_range(pause_until_removal(&cluster, FIRST_HOST), STALL_MS,
-                        STALL_MS + DETECTION_MS);
+        set_paused(&cluster, FIRST_HOST, false);
+        run_without_removal(&cluster, 2000);
+        for (size_t at = 0; at < FIRST_HOST; at++) {
+            assert_false(is_marked(&cluster, at, FIRST_HOST));
+        }
+        assert_int_equal(hm_node_view(cluster.nodes[0])->index, index);
         finish(&cluster);
     }
 }
 
-TEST(test_automatic_grace_survives_a_leader_change_and_a_snapshot)
+static void send_mark(struct cluster *cluster, size_t from, size_t number)
+{
+    struct hm_node_ref member = {cluster->nodes[number]->id};
+    hm_io_queue_send(cluster->nodes[from], &(struct hm_peer){cluster->nodes[DNS]->id, addr_of(DNS)},
+                     &HM_MSG(unresponsive, .members = &member, .members_count = 1, .marked = true));
+    drain(cluster, from);
+    run_for(cluster, 100);
+}
+
+TEST(test_only_control_nodes_mark_and_a_mark_expires)
 {
     struct cluster cluster = {0};
-    start_with_one_pause(&cluster);
-    size_t former_leader = leader_of(&cluster);
-    (void)pause_until_removal(&cluster, former_leader);
-    assert_int_not_equal(leader_of(&cluster), former_leader);
-    stall_without_removal(&cluster);
-
-    struct hm_node *leader = cluster.nodes[leader_of(&cluster)];
-    hm_pause_history_fini(&leader->member_removal->pauses);
-    hm_member_removal_on_state_replaced(leader);
-    stall_without_removal(&cluster);
+    start_cluster(&cluster, 7);
+    send_mark(&cluster, FIRST_HOST + 1, FIRST_HOST);
+    send_mark(&cluster, DNS + 1, FIRST_HOST);
+    assert_false(is_marked(&cluster, DNS, FIRST_HOST));
+    send_mark(&cluster, leader_of(&cluster), DNS);
+    assert_false(is_marked(&cluster, DNS, DNS));
+    send_mark(&cluster, leader_of(&cluster), DNS + 1); /* a member that announces nothing */
+    assert_true(is_marked(&cluster, DNS, DNS + 1));
+    send_mark(&cluster, leader_of(&cluster), FIRST_HOST);
+    assert_true(is_marked(&cluster, DNS, FIRST_HOST));
+    run_for(&cluster, 5000);
+    assert_false(is_marked(&cluster, DNS, FIRST_HOST));
     finish(&cluster);
 }
 
-TEST(test_automatic_grace_expires)
+TEST(test_a_node_of_release_1_3_gets_no_marks)
 {
     struct cluster cluster = {0};
-    start_with_one_pause(&cluster);
-    run_for(&cluster, HM_PAUSE_MEMORY_MS - 2 * REJOIN_MS);
-    stall_without_removal(&cluster);
-    run_for(&cluster, 2 * REJOIN_MS);
-    assert_in_range(pause_until_removal(&cluster, FIRST_HOST), 1, STALL_MS);
-    stall_without_removal(&cluster);
+    start_cluster(&cluster, 7);
+    const struct hm_members *known = &cluster.nodes[leader_of(&cluster)]->view->members;
+    ((struct hm_member *)hm_members_find(known, &cluster.nodes[DNS]->id))->feature =
+        HM_FEATURE_2_0 - 1;
+    set_paused(&cluster, FIRST_HOST, true);
+    (void)await_avoidance(&cluster, FIRST_HOST);
+    run_for(&cluster, 2000);
+    assert_true(is_marked(&cluster, DNS + 1, FIRST_HOST));
+    assert_false(is_marked(&cluster, DNS, FIRST_HOST));
     finish(&cluster);
-}
-
-TEST(test_an_explicit_zero_disables_automatic_grace)
-{
-    struct cluster cluster = {0};
-    start_with_one_pause(&cluster);
-    set_grace(&cluster, 0);
-    assert_in_range(pause_until_removal(&cluster, FIRST_HOST), 1, STALL_MS);
-    finish(&cluster);
-}
-
-TEST(test_a_crash_neither_gets_nor_causes_automatic_grace)
-{
-    struct cluster cluster = {0};
-    start_with_one_pause(&cluster);
-    cluster.dead[FIRST_HOST] = true;
-    assert_in_range(await_removal(&cluster), 1, 2000);
-    hm_node_free(cluster.nodes[FIRST_HOST]);
-    boot(&cluster, FIRST_HOST);
-    run_for(&cluster, REJOIN_MS);
-    assert_in_range(pause_until_removal(&cluster, FIRST_HOST), 1, STALL_MS);
-    finish(&cluster);
-}
-
-TEST(test_returns_are_classified_as_pauses_by_boot_and_absence)
-{
-    const uint64_t removal_s = 1800000000;
-    const struct {
-        uint64_t recorded_boot, boot, absence_s;
-        bool is_pause;
-    } rows[] = {
-        {removal_s - 900, removal_s - 900, 3, true},
-        {removal_s - 900, removal_s - 60, 3, true}, /* an earlier restart was not recorded */
-        {removal_s - 900, removal_s + 2, 3, false},
-        {removal_s - 900, removal_s - 900, 301, false},
-        {7, 7, 3, true}, /* the machine's clock is not set */
-        {7, 8, 3, false},
-    };
-    HM_EACH(rows, HM_COUNT(rows), row) {
-        HM_LOCAL(hm_pause_history, history);
-        uint64_t absence_ms;
-        uint64_t join_ms = (removal_s + row->absence_s) * 1000;
-        struct hm_member member = {.id = {{1}}, .boot = row->recorded_boot};
-        (void)hm_pause_history_record(&history, &HM_MSG(member_failed, .member = member),
-                                      removal_s * 1000, &absence_ms);
-        member.boot = row->boot;
-        (void)hm_pause_history_record(&history, &HM_MSG(member_joined, .member = member), join_ms,
-                                      &absence_ms);
-        assert_int_equal(hm_pause_history_has_paused(&history, &member.id, join_ms), row->is_pause);
-    }
 }

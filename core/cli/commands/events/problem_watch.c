@@ -10,7 +10,8 @@
 #include <string.h>
 #include <time.h>
 
-/* How long a change must last. Elections, restarts and first health checks need the longer delay.
+/* How long a change must last. Elections, restarts, stalls and first health checks need the longer
+ * delay.
  */
 #define START_MS            5000u
 #define SLOW_START_MS       15000u
@@ -62,9 +63,10 @@ static hm_ms choose_start_delay(const json_t *problem)
 {
     bool is_in_catalog =
         strcmp(hm_problem_tracking_text(problem, "source"), HM_PROBLEM_SOURCE_CATALOG) == 0;
-    bool is_waiting =
-        strcmp(hm_json_text_at(problem, "cause"), hm_cause_name(HM_CAUSE_WAITING)) == 0;
-    return is_in_catalog && !is_waiting ? START_MS : SLOW_START_MS;
+    const char *cause = hm_json_text_at(problem, "cause");
+    bool is_transient = strcmp(cause, hm_cause_name(HM_CAUSE_WAITING)) == 0 ||
+                        strcmp(cause, hm_cause_name(HM_CAUSE_UNRESPONSIVE)) == 0;
+    return is_in_catalog && !is_transient ? START_MS : SLOW_START_MS;
 }
 
 static bool may_start(const struct hm_problem_watch *watch, const json_t *problem)

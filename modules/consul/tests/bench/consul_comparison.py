@@ -22,7 +22,7 @@ import sys
 import tempfile
 import time
 
-from polling_clients import A, Dns, race
+from polling_clients import A, SRV, Dns, race
 from cluster import BUILD, until
 from commands import Control
 from figures import Figures, percentile
@@ -39,6 +39,7 @@ class Hivemind:
     """A running cluster. `stable` keeps its services, and `victim` is the host that is killed or frozen."""
 
     zone = "home.arpa"
+    srv_name = "_%s._tcp.home.arpa"
 
     def __init__(self, stack):
         cluster = stack.enter_context(Secure())
@@ -56,11 +57,11 @@ class Hivemind:
         until(f"{host} is ready", self.hosts[host].start().is_healthy)
 
     @contextlib.contextmanager
-    def registering(self, host, service):
+    def registering(self, host, service, port):
         """Sends a registration, yields the time of sending, and then waits for the acknowledgment."""
         with contextlib.closing(Control(self.hosts[host].socket)) as control:
             start = time.monotonic()
-            control.announce(service, 8080)
+            control.announce(service, port)
             yield start
             control.reported()
 
@@ -69,6 +70,7 @@ class Consul:
     """A running Consul cluster with the interface of class Hivemind."""
 
     zone = "service.consul"
+    srv_name = "%s.service.consul"
     dns_port = 8600
     SERVERS = {"s1": "127.0.0.1", "s2": "127.0.0.2", "s3": "127.0.0.3"}
     ADDRESSES = SERVERS | {"stable": "127.0.0.4", "victim": "127.0.0.5"}
@@ -115,10 +117,10 @@ class Consul:
         self.wait_for_leader(host)
 
     @contextlib.contextmanager
-    def registering(self, host, service):
+    def registering(self, host, service, port):
         with self.connect(host) as connection:
             start = time.monotonic()
-            connection.request("PUT", "/v1/agent/service/register", json.dumps({"Name": service, "Port": 8080}))
+            connection.request("PUT", "/v1/agent/service/register", json.dumps({"Name": service, "Port": port}))
             yield start
             assert connection.getresponse().status == 200, f"Consul refused the service {service}"
 
@@ -135,21 +137,26 @@ def dns_client(system, service):
     return contextlib.closing(Dns("127.0.0.1", system.dns_port, f"{service}.{system.zone}", A))
 
 
-def time_registration(system, host, service):
+def time_registration(system, host, service, port=8080):
     """Returns the seconds from sending a registration until DNS resolves the service."""
-    with dns_client(system, service) as client, system.registering(host, service) as start:
+    with dns_client(system, service) as client, system.registering(host, service, port) as start:
         return race({"resolved": client.query}, start, seconds=90, pause=0.0001)[0]["resolved"]
 
 
 def time_removal(system, signal_number):
-    """Returns the seconds from signaling a host's process until DNS omits the host's service."""
+    """Returns the seconds from signaling a host's process until DNS omits its instance of a service that has another
+    instance, and until DNS omits its only instance of a service, which follows the host's removal."""
+    time_registration(system, "stable", "shared")
+    time_registration(system, "victim", "shared", 8081)
     time_registration(system, "victim", "fragile")
     time.sleep(SETTLE_SECONDS)
     process = system.process("victim")
-    with dns_client(system, "fragile") as client:
-        assert client.query(), "the service does not resolve before the failure"
+    shared = Dns("127.0.0.1", system.dns_port, system.srv_name % "shared", SRV)
+    with dns_client(system, "fragile") as client, contextlib.closing(shared):
+        assert client.query() and len(shared.query()) == 2, "the services do not resolve before the failure"
         process.send_signal(signal_number)
-        seconds = race({"removed": lambda: not client.query()}, time.monotonic(), seconds=120, pause=0.01)[0]["removed"]
+        seconds = race({"left": lambda: len(shared.query()) == 1, "removed": lambda: not client.query()},
+                       time.monotonic(), seconds=120, pause=0.01)[0]
     process.kill()
     process.wait()
     system.restart("victim")
@@ -183,7 +190,8 @@ def measure_cluster(system):
         results[f"Registration to DNS answer, p{share}", "ms"] = percentile(latencies, share)
     for name, signal_number in ("Machine failure", signal.SIGSTOP), ("Daemon crash", signal.SIGKILL):
         rounds = [time_removal(system, signal_number) for _ in range(FAILURE_ROUNDS)]
-        results[f"{name} to removal from DNS, median", "s"] = statistics.median(rounds)
+        for key, text in ("left", "until clients leave an instance that has a healthy sibling"), ("removed", "to removal"):
+            results[f"{name} {text}, median", "s"] = statistics.median(seconds[key] for seconds in rounds)
     results["CPU per DNS query", "us"] = measure_query_cpu(system.server_pid, system.dns_port, system.zone)
     return results
 

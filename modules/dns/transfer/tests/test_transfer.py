@@ -461,7 +461,7 @@ def test_a_server_transfers_its_zone_right_after_a_pause():
     """A DNS server that was removed, because its machine stood still, transfers the zone as soon as it is back."""
     control, port, dns = free_ports(3)
     with Cluster() as cluster:
-        first = cluster.add("c1", control, "control, host", "control: {bootstrap: true}\n").start()
+        first = cluster.add("c1", control, "control, host", "control: {bootstrap: true, unresponsive_grace: 0s}\n").start()
         until("it is ready", first.is_healthy)
         node = cluster.add("d1", port, "dns", f"join: ['127.0.0.1:{control}']\ndns: {{listen: ['127.0.0.1:{dns}'], "
                            f"threads: 1, zones: [{{name: {ZONE}, transfer: {{to: [127.0.0.1]}}}}]}}\n").start()

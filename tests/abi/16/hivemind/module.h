@@ -74,7 +74,7 @@ enum hm_change_kind {
     HM_CHANGE_HOST,        /* a host was added, removed or changed: `name` */
     HM_CHANGE_VHOST,       /* a virtual host: `key` */
     HM_CHANGE_RECORD,      /* a record of another scope: `scope`, `key` */
-    HM_CHANGE_MEMBERS,     /* nodes of a role were added, removed or moved: `name` */
+    HM_CHANGE_MEMBERS,     /* nodes of a role were added, removed, moved or marked: `name` */
     HM_CHANGE_ALL,         /* anything may have changed, as after an initial sync */
     HM_CHANGE_INVALIDATED, /* the state is no longer valid: this node is fenced, or lost its roles
                             */
@@ -328,10 +328,13 @@ struct hm_module_instance {
     const struct hm_addr *addr; /* address and port of the instance */
     uint32_t weight;
     bool served; /* not drained, and has passed its health check once, if any */
-    /* The health check passes, or there is none; use unhealthy instances only if no served
-     * instance is healthy. */
+    /* The health check, if any, passes, and `unresponsive` is false. Use unhealthy instances only
+     * if no served instance is healthy. */
     bool healthy;
-    bool suspect;       /* its host may have failed: use only as a last resort */
+    bool suspect; /* its host may have failed: use only as a last resort */
+    /* The instance would be healthy, but the leader has marked its host as unresponsive. Prefer it
+     * to the other unhealthy instances, because the host may only be paused. */
+    bool unresponsive;
     const char *reason; /* why the instance is not served, another remark, or "" */
     const struct hm_name *tags;
     uint32_t tag_count;

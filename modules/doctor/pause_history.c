@@ -1,4 +1,4 @@
-#include "core/state/pause_history.h"
+#include "modules/doctor/pause_history.h"
 
 #include "core/base/hash.h"
 #include "core/base/memory.h"
@@ -8,12 +8,10 @@
 /* The start of 2020. A machine whose clock is not set has lower boot numbers. */
 #define BOOT_TIME_MIN_S 1577836800u
 
-enum entry_state { REMOVED, BACK_AFTER_PAUSE, BACK_AFTER_OUTAGE };
-
 struct hm_pause_entry {
     struct hm_id id;
-    enum entry_state state;
-    uint64_t since_ms; /* when the state began */
+    bool is_absent;    /* the member has not rejoined yet */
+    uint64_t since_ms; /* the time of the latest removal */
     uint64_t boot;     /* the boot number in the latest removal */
 };
 
@@ -32,33 +30,15 @@ static struct hm_pause_entry *find_entry(const struct hm_pause_history *history,
     return index == HM_INDEX_END ? NULL : &history->entries[index];
 }
 
-static bool has_expired(const struct hm_pause_entry *entry, uint64_t time_ms)
-{
-    return time_ms >= entry->since_ms + HM_PAUSE_MEMORY_MS;
-}
-
-static void sweep_entries(struct hm_pause_history *history, uint64_t time_ms)
-{
-    history->sweep_at_ms = time_ms + HM_PAUSE_MEMORY_MS;
-    HM_FILTER(history->entries, history->count, entry, !has_expired(entry, time_ms));
-    hm_index_clear(&history->by_id);
-    for (uint32_t i = 0; i < history->count; i++) {
-        hm_index_add(&history->by_id, hm_hash_id(0, &history->entries[i].id), i);
-    }
-}
-
 static void record_removal(struct hm_pause_history *history, const struct hm_member *member,
                            uint64_t time_ms)
 {
-    if (time_ms >= history->sweep_at_ms) {
-        sweep_entries(history, time_ms);
-    }
     struct hm_pause_entry *entry = find_entry(history, &member->id);
     if (!entry) {
         hm_index_add(&history->by_id, hm_hash_id(0, &member->id), (uint32_t)history->count);
         entry = &HM_APPEND(history->entries, history->count);
     }
-    *entry = (struct hm_pause_entry){member->id, REMOVED, time_ms, member->boot};
+    *entry = (struct hm_pause_entry){member->id, true, time_ms, member->boot};
 }
 
 /* The log does not record every restart, so the boot number in a removal may be outdated. However,
@@ -78,13 +58,12 @@ static bool record_join(struct hm_pause_history *history, const struct hm_member
     if (!entry) {
         return false;
     }
-    bool has_paused = entry->state == REMOVED && time_ms - entry->since_ms <= ABSENCE_MAX_MS &&
+    bool has_paused = entry->is_absent && time_ms - entry->since_ms <= ABSENCE_MAX_MS &&
                       started_before_removal(member, entry);
     if (has_paused) {
         *absence_ms = time_ms - entry->since_ms;
     }
-    entry->state = has_paused ? BACK_AFTER_PAUSE : BACK_AFTER_OUTAGE;
-    entry->since_ms = time_ms;
+    entry->is_absent = false;
     return has_paused;
 }
 
@@ -96,11 +75,4 @@ bool hm_pause_history_record(struct hm_pause_history *history, const struct hm_m
     }
     return body->kind == HM_MSG_member_joined &&
            record_join(history, &body->member_joined.member, time_ms, absence_ms);
-}
-
-bool hm_pause_history_has_paused(const struct hm_pause_history *history, const struct hm_id *id,
-                                 uint64_t time_ms)
-{
-    const struct hm_pause_entry *entry = find_entry(history, id);
-    return entry && entry->state == BACK_AFTER_PAUSE && !has_expired(entry, time_ms);
 }
