@@ -16,6 +16,7 @@ static bool is_redirect(const struct hm_name_rules *rules)
 
 /* ---- instances ---- */
 
+/* Rule 6 takes precedence over rule 2, whose cure would give a preview the production instances. */
 static void explain_vacancy(const struct hm_compared_sites *sites, struct hm_site_effect *effect)
 {
     const struct hm_name *name = effect->after.path.service;
@@ -30,13 +31,17 @@ static void explain_vacancy(const struct hm_compared_sites *sites, struct hm_sit
             return;
         }
         scope.required = 0;
-        if (hm_instance_serves(&scope, &destination)) {
-            effect->vacancy = missing & HM_SITE_RESTRICTED ? HM_SITE_VACANCY_INTERNAL
-                                                           : HM_SITE_VACANCY_UNDECLARED;
+        bool is_candidate = hm_instance_serves(&scope, &destination);
+        if (is_candidate && missing & HM_SITE_RESTRICTED) {
+            effect->vacancy = HM_SITE_VACANCY_INTERNAL;
             return;
         }
-        effect->vacancy = HM_SITE_VACANCY_VHOSTS;
-        effect->listed_name = scope.vhosts[0].name;
+        if (is_candidate) {
+            effect->vacancy = HM_SITE_VACANCY_UNDECLARED;
+        } else if (effect->vacancy != HM_SITE_VACANCY_UNDECLARED) {
+            effect->vacancy = HM_SITE_VACANCY_VHOSTS;
+            effect->listed_name = scope.vhosts[0].name;
+        }
     }
 }
 

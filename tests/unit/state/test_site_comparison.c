@@ -311,6 +311,16 @@ static void allow_wildcard(void)
                      HM_OK);
 }
 
+TEST(an_internal_preview_is_lost_with_the_allowlist_of_its_wildcard, set_up, tear_down)
+{
+    allow_wildcard();
+    add_instance("shop", "", "");
+    (void)change(SHOP_WITH("") SITE("*.dev", "previews", "private", ""), NULL);
+    add_instance("shop", "a.dev.example", HM_INTERNAL_TAG);
+    (void)change(SITE("*.dev", "previews", "any", ""), NULL);
+    assert_message("a.dev.example/ loses its last instance: the instances of shop have --internal");
+}
+
 TEST(previews_follow_their_wildcard, set_up, tear_down)
 {
     allow_wildcard();
