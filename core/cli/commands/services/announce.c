@@ -385,8 +385,9 @@ static void hint_at_vhost(struct hm_invocation *invocation, const struct hm_name
 {
     if (is_alone(invocation, service) && !is_declared_target(invocation, service)) {
         struct hm_bytes zone = find_zone(invocation);
-        printf("  to give it a virtual host in nginx, add --vhost %s.%.*s\n", service->text,
-               zone.size ? (int)zone.size : 4, zone.size ? (const char *)zone.data : "ZONE");
+        printf("  to give it a virtual host in nginx, declare a site or add --vhost %s.%.*s\n",
+               service->text, zone.size ? (int)zone.size : 4,
+               zone.size ? (const char *)zone.data : "ZONE");
     }
 }
 
