@@ -400,8 +400,10 @@ static void add_route_loss(struct hm_change_effect *effect, struct hm_bytes line
     hm_show_losses(&target->name, &(struct hm_losses){&loss, 1}, effect->losses);
     json_object_set_new(json_array_get(effect->losses, json_array_size(effect->losses) - 1), "path",
                         hm_json_text(path));
-    hm_buf_printf(&effect->warnings, "%.*s%.*s is routed to service %s, which is unavailable: %s\n",
-                  HM_TEXT(loss.vhost), HM_TEXT(path), name.text, hm_cause_text(loss.cause));
+    const char *reason = loss.cause == HM_CAUSE_NO_INSTANCE ? "no instance without --vhost is left"
+                                                            : hm_cause_text(loss.cause);
+    hm_buf_printf(&effect->warnings, "the route %.*s%.*s to service %s is unavailable: %s\n",
+                  HM_TEXT(loss.vhost), HM_TEXT(path), name.text, reason);
 }
 
 /* ---- the steps, from the last to the first ---- */

@@ -108,11 +108,13 @@ static void merge_set(struct hm_instance_set *set, const struct hm_instance_set 
     set->filled_shares |= other->filled_shares;
 }
 
-/* A fault takes precedence over an intended state, so that a drained instance hides no failure. */
-static enum hm_cause find_cause(const struct hm_instance_set *set, bool is_site)
+/* A fault takes precedence over an intended state, so that a drained instance hides no failure.
+ * Only an undeclared site can have been added by a canary that the split does not list yet. */
+static enum hm_cause find_cause(const struct hm_instance_set *set, bool is_undeclared_site)
 {
     unsigned conditions = set->listed | set->unlisted;
-    if (is_site && !set->listed && (set->unlisted & (WORKING | BIT(HM_CONDITION_WAITING)))) {
+    bool has_canary = set->unlisted & (WORKING | BIT(HM_CONDITION_WAITING));
+    if (is_undeclared_site && !set->listed && has_canary) {
         return HM_CAUSE_SITE_UNLISTED;
     }
     if (set->unlisted & WORKING) {
@@ -130,7 +132,8 @@ static enum hm_cause find_cause(const struct hm_instance_set *set, bool is_site)
     return conditions ? HM_CAUSE_DRAINED : HM_CAUSE_NO_INSTANCE;
 }
 
-static struct hm_availability evaluate_set(const struct hm_instance_set *set, bool is_site)
+static struct hm_availability evaluate_set(const struct hm_instance_set *set,
+                                           bool is_undeclared_site)
 {
     struct hm_availability result = {
         .verdict = HM_VERDICT_AVAILABLE,
@@ -138,7 +141,7 @@ static struct hm_availability evaluate_set(const struct hm_instance_set *set, bo
         .empty_shares = (uint16_t)(set->wanted_shares & ~set->filled_shares)};
     if (!(set->listed & WORKING)) {
         result.verdict = HM_VERDICT_UNAVAILABLE;
-        result.cause = find_cause(set, is_site);
+        result.cause = find_cause(set, is_undeclared_site);
     } else if (result.best_rank != HM_RANK_PRIMARY || result.empty_shares) {
         result.verdict = HM_VERDICT_FALLBACK;
     }
@@ -306,8 +309,9 @@ struct hm_availability hm_service_availability_of(const struct hm_service_availa
     if (vhost.size == 0) {
         return evaluate_set(&service->all, false);
     }
+    const struct hm_site_instances *site = find_site(service, vhost);
     const struct hm_instance_set set = hm_service_availability_select(service, vhost);
-    return evaluate_set(&set, true);
+    return evaluate_set(&set, !site || !is_declared(site));
 }
 
 void hm_service_availability_fini(struct hm_service_availability *service)
@@ -361,7 +365,7 @@ void hm_availability_losses(const struct hm_service_availability *before,
         /* The grant ends with the last announcement, so no other instance can take over. Only a
          * declaration or the failure of a host leaves a grant without an announcement. */
         const struct hm_instance_set left = select_for_destination(after, destination_of(site));
-        struct hm_availability result = evaluate_set(&left, true);
+        struct hm_availability result = evaluate_set(&left, !is_declared(site));
         bool keeps_grant = is_declared(site) || is_announced(successor);
         if (is_announced(site) && !keeps_grant) {
             result.cause = HM_CAUSE_NO_INSTANCE;

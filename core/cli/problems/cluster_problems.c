@@ -482,6 +482,13 @@ static void report_site(struct report *report, const struct hm_outage *outage)
         HM_LOCAL(hm_buf, advice);
         hm_site_advise_vhost_only(&outage->service, (struct hm_bytes){0}, &advice);
         hm_problem_set_detail(&report->list, "%s", hm_buf_text(&advice));
+    } else if (outage->cause == HM_CAUSE_NO_INSTANCE) {
+        hm_problem_set_detail(&report->list,
+                              "no undrained instance of %s serves it. An instance with --vhost "
+                              "serves only the names that it lists, and with --internal only if "
+                              "they have an allowlist. Announce or undrain an instance without "
+                              "these options",
+                              outage->service.text);
     } else {
         hm_problem_set_detail(&report->list, "%s. %s", hm_cause_text(outage->cause),
                               hm_cause_remedy(outage->cause));

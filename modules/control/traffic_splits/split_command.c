@@ -96,7 +96,7 @@ static void put_undo_command(const char *service, const struct hm_split *previou
     hm_split_describe(previous, out);
 }
 
-/* Appends the sites that the split excludes, and all sites that this change has taken down. */
+/* Appends the sites that the split excludes, and the sites and routes that it has taken down. */
 static void join_excluded_sites(json_t *report, struct hm_buf *out)
 {
     json_auto_t *sites = json_object();
@@ -107,7 +107,9 @@ static void join_excluded_sites(json_t *report, struct hm_buf *out)
         json_object_set_new(sites, json_string_value(item), json_true());
     }
     json_array_foreach(json_object_get(report, "losses"), i, item) {
-        json_object_set_new(sites, hm_json_text_at(item, "site"), json_true());
+        HM_LOCAL(hm_buf, lost);
+        hm_buf_printf(&lost, "%s%s", hm_json_text_at(item, "site"), hm_json_text_at(item, "path"));
+        json_object_set_new(sites, hm_buf_text(&lost), json_true());
     }
     json_object_del(sites, "");
     json_object_foreach(sites, name, item) {
@@ -122,8 +124,8 @@ static void print_warnings(struct hm_cli *cli, json_t *report)
     if (vhosts.size) {
         hm_cli_print(cli,
                      "  warning: no healthy instance with a listed tag serves %s, so clients get "
-                     "status 502. Announce a listed version with the same --vhost, or also list "
-                     "the tag of the other instances, as TAG=0",
+                     "status 502. Also list the tag of the instances that serve those names, as "
+                     "TAG=0, or give one of those instances a listed tag",
                      hm_buf_text(&vhosts));
     }
     if (json_is_true(json_object_get(report, "mixed_protocols"))) {

@@ -5,6 +5,7 @@
 #include "core/private_api/availability_calls.h"
 #include "core/service/availability.h"
 #include "core/service/traffic_split.h"
+#include "core/state/declared_sites.h"
 #include "core/wire/feature.h"
 #include "modules/control/nginx_fanout.h"
 #include "modules/control/setting_review.h"
@@ -127,6 +128,24 @@ static void describe_exclusions(const struct hm_service_availability *service, j
     json_object_set_new(out, "excluded_vhosts", excluded);
 }
 
+/* Appends a loss for each route from the site of `loss` to the service. */
+static void show_route_losses(const struct hm_module_ctx *ctx, const struct hm_name *service,
+                              struct hm_loss *loss, json_t *list)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_declared_name declared;
+    if (!hm_declared_name_find(hm_module_records(ctx), loss->vhost, &arena, &declared)) {
+        return;
+    }
+    HM_EACH(declared.site.routes, declared.site.routes_count, route) {
+        if (hm_name_equal_nocase(&route->service, service) && json_array_size(list) < LOSSES_MAX) {
+            hm_show_losses(service, &(struct hm_losses){loss, 1}, list);
+            json_object_set_new(json_array_get(list, json_array_size(list) - 1), "path",
+                                hm_json_text(route->prefix));
+        }
+    }
+}
+
 /* Adds the exclusions of the new split to `out`, and what the change makes unavailable. */
 static void describe_effect(const struct hm_module_ctx *ctx, const struct hm_split_change *change,
                             json_t *out)
@@ -139,8 +158,15 @@ static void describe_effect(const struct hm_module_ctx *ctx, const struct hm_spl
     hm_module_evaluate_split(ctx, &change->service, &change->split, &after);
     describe_exclusions(&after, out);
     hm_availability_losses(&before, &after, &losses);
-    losses.count = hm_min(losses.count, (size_t)LOSSES_MAX);
-    hm_show_losses(&change->service, &losses, list);
+    for (size_t i = 0; i < losses.count && json_array_size(list) < LOSSES_MAX; i++) {
+        struct hm_loss *loss = &losses.items[i];
+        const struct hm_site_instances *site = hm_service_availability_find(&before, loss->vhost);
+        if (site && site->role == HM_SITE_ROLE_ROUTE) {
+            show_route_losses(ctx, &change->service, loss, list);
+        } else {
+            hm_show_losses(&change->service, &(struct hm_losses){loss, 1}, list);
+        }
+    }
     json_object_set_new(out, "losses", list);
 }
 

@@ -31,7 +31,7 @@ def cause_of(state, service, site=None):
     conditions = set(map(state.condition, pool.instances))
     has_lost_host = (service if pool.is_routed else site or service) in state.committed.lost and not conditions
     causes = {"none": listed & WORKING,
-              "site_unlisted": site and not listed and conditions & (WORKING | {"waiting"}),
+              "site_unlisted": site and site not in state.committed.declared and not listed and conditions & (WORKING | {"waiting"}),
               "split_excludes": conditions & WORKING,
               "unhealthy": conditions & {"failing", "closed"},
               "waiting": "waiting" in conditions,

@@ -110,6 +110,32 @@ def test_commands_name_their_losses_under_a_split(shop):
     assert shop.change(f"withdraw web {old}") == {"": "drained", SHOP: "no_instance"}
 
 
+def test_a_preview_hides_no_outage_of_a_declared_site_or_route(shop):
+    old, new = shop.ports
+    preview = free_ports(1)[0]
+    shop.change(f"announce web {old} --tag v1")
+    shop.change(f"announce web {new} --tag v2")
+    shop.change(f"announce web {preview} --tag v1 --vhost preview.test")
+    apply(shop.node, site(SHOP, "web"), site(BETA, "front", route("/shop", "web")))
+    assert shop.change("split web v1=100") == {}
+    outages = {SHOP: "split_excludes", f"{BETA}/shop": "split_excludes"}
+    assert shop.change(f"withdraw web {old}") == outages
+    shop.expect_alerts(*outages)
+
+    shop.change("split web --clear")
+    shop.expect_alerts()
+    assert shop.change("split web v1=100") == outages
+    shop.change("split web --clear")
+    assert f"{BETA}/shop" in shop.node.cli("split", "web", "v1=100").stdout
+
+    shop.change("split web --clear")
+    shop.change(f"withdraw web {new}")
+    assert f"the route {BETA}/shop to service web is unavailable: no instance without --vhost is left" in shop.warnings
+    shop.expect_alerts(*outages)
+    report = " ".join(hivemind("doctor", "-c", shop.node.file).stdout.split())
+    assert f"site {SHOP} is unavailable: no undrained instance of web serves it" in report, report
+
+
 def test_wait_healthy_fails_only_for_its_own_outage(shop):
     old, new = shop.ports
     shop.change(f"announce web {old} --tag v1")
