@@ -202,9 +202,16 @@ static struct hm_site_instances *find_or_add_site(struct hm_service_availability
     return site;
 }
 
+/* An instance that may not serve the name does not count, because its claim waits. */
 static bool is_announced(const struct hm_site_instances *site)
 {
-    return site && HM_FIND(site->announced.requiring, HM_SITE_TRAIT_SETS, set, set->ranks);
+    for (unsigned required = 0; site && required < HM_SITE_TRAIT_SETS; required++) {
+        if (site->announced.requiring[required].ranks &&
+            hm_site_traits_satisfy(site->traits, required)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void hm_service_availability_add(struct hm_service_availability *service,
@@ -236,6 +243,11 @@ void hm_service_availability_grant(struct hm_service_availability *service, stru
 static bool is_declared(const struct hm_site_instances *site)
 {
     return site->traits & HM_SITE_DECLARED;
+}
+
+bool hm_site_instances_hold_name(const struct hm_site_instances *site)
+{
+    return site && (is_declared(site) || is_announced(site));
 }
 
 void hm_service_availability_declare(struct hm_service_availability *service, struct hm_bytes vhost,

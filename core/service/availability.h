@@ -202,6 +202,9 @@ void hm_service_availability_declare(struct hm_service_availability *service, st
 /* Returns the entry of a site, which is valid until the next change, or NULL. */
 const struct hm_site_instances *
 hm_service_availability_find(const struct hm_service_availability *service, struct hm_bytes vhost);
+/* Returns true if the name is declared, or if an instance lists the name and may serve it. `site`
+ * may be NULL. */
+bool hm_site_instances_hold_name(const struct hm_site_instances *site);
 /* Returns the instances that serve the site `vhost`, or its route to the service. */
 struct hm_instance_set hm_service_availability_select(const struct hm_service_availability *service,
                                                       struct hm_bytes vhost);

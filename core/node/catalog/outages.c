@@ -93,7 +93,7 @@ static void add_service(const struct hm_catalog *catalog, const struct hm_indexe
             (struct hm_outage){.service = offer->name, .cause = HM_CAUSE_UNRESPONSIVE};
     }
     HM_EACH(service->sites, service->site_count, site) {
-        if (site->role == HM_SITE_ROLE_SITE) {
+        if (site->role == HM_SITE_ROLE_SITE && hm_site_instances_hold_name(site)) {
             add_site(catalog, offer, site->vhost, false, out);
         } else if (site->role == HM_SITE_ROLE_ROUTE) {
             add_route(catalog, offer, site->vhost, out);
@@ -101,7 +101,8 @@ static void add_service(const struct hm_catalog *catalog, const struct hm_indexe
     }
     const struct hm_lost_site_list lost = hm_catalog_lost_sites(catalog, &offer->name);
     HM_EACH(lost.items, lost.count, site) {
-        if (!site->is_forgotten && !hm_service_availability_find(service, site->vhost)) {
+        if (!site->is_forgotten &&
+            !hm_site_instances_hold_name(hm_service_availability_find(service, site->vhost))) {
             add_site(catalog, offer, site->vhost, true, out);
         }
     }
