@@ -89,6 +89,8 @@ class Comparison:
 
     def is_side_effect(self, domain, path, way):
         """A client reaches a page of an instance for the first time, on a way for which the file cannot have stated that."""
+        if self.is_below_removed_route(domain, path):
+            return False
         old_way = self.old_ways.get((domain, path))
         for key in way.instances:
             others = {entry: old for entry, old in self.old_ways.items() if old.has_same_page(way) and key in old.instances}
@@ -102,6 +104,12 @@ class Comparison:
             if is_new_way and not is_stated and all(self.is_restricted_by_route(*entry) for entry in others):
                 return True
         return False
+
+    def is_below_removed_route(self, domain, path):
+        sites = [Router(state).site_of(domain) for state in (self.before, self.after)]
+        old, new = ({route.prefix for route in state.committed.rules_of(site).routes} if site else set()
+                    for state, site in zip((self.before, self.after), sites))
+        return any(has_prefix(path, prefix) for prefix in old - new)
 
     def has_lost_allow(self, domain, path, way):
         """Whether a route that has denied a client of the way stays, but without `allow`."""
