@@ -47,7 +47,8 @@ nav:
           - Routes, allowlists and redirects: how-to/declared-sites.md
           - HTTPS backends: how-to/https-backends.md
           - gRPC: how-to/grpc.md
-          - Headers, limits and logins: how-to/customize-nginx.md
+          - Logins: how-to/login.md
+          - Your own nginx directives: how-to/customize-nginx.md
           - TCP and UDP proxying: how-to/tcp-udp-proxying.md
           - HTTPS: how-to/https.md
           - Your own certificates: how-to/own-certificates.md

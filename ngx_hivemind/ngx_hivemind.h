@@ -47,7 +47,6 @@ struct ngx_hivemind_conf {
     /* TLS context for services with backend-https; NULL without an `http` block. */
     ngx_ssl_t *backend_tls;
     ngx_str_t local_items;    /* the value of this node's record (local_config.h) */
-    ngx_str_t login_servers;  /* see login_servers.h */
     ngx_str_t hiding_servers; /* see hiding_servers.h */
     bool has_control;
     /* Descriptor of the new control socket, until the cycle has started; -1: none. */

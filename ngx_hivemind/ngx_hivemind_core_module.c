@@ -180,8 +180,7 @@ static ngx_int_t init_module(ngx_cycle_t *cycle)
                       "table is not updated");
     }
     ngx_hivemind_make_tables(cycle, conf);
-    conf->local_items =
-        ngx_hivemind_list_local_items(cycle, &conf->login_servers, &conf->hiding_servers);
+    conf->local_items = ngx_hivemind_list_local_items(cycle, &conf->hiding_servers);
     make_counts(cycle);
     share_no_port(cycle);
     if (core->master) {

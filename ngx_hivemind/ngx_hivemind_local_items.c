@@ -3,7 +3,6 @@
 #include "core/base/utf8.h"
 #include "modules/lib/nginx_config/config_tree.h"
 #include "modules/lib/nginx_config/hiding_servers.h"
-#include "modules/lib/nginx_config/login_servers.h"
 #include "modules/lib/nginx_protocol/local_config.h"
 
 #include <inttypes.h>
@@ -154,19 +153,47 @@ static void add_http_server(struct hm_buf *items, const struct hm_nginx_directiv
     }
 }
 
+/* Returns true if the block has a directive with this name and argument. */
+static bool has_argument(const struct hm_nginx_directive *block, const char *name,
+                         const char *argument)
+{
+    EACH_DIRECTIVE(block->children, child) {
+        if (strcmp(child->words[0], name) == 0 &&
+            HM_FIND(child->words, child->word_count, word, strcmp(*word, argument) == 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Another server may be meant for one site without a login, and is therefore not reported. */
+static void note_missing_login_location(struct hm_buf *items, const struct hm_nginx_directive *http)
+{
+    EACH_DIRECTIVE(http, server) {
+        bool serves_sites =
+            has_argument(server, "server_name", "hivemind.sites") || uses_snippet(server);
+        if (serves_sites && !has_argument(server, "location", HM_NGINX_LOGIN_LOCATION)) {
+            hm_buf_printf(items, HM_LOCAL_CONFIG_NO_LOGIN " %s:%u", server->file, server->line);
+            hm_utf8_make_plain(items->data, items->size);
+            hm_buf_append_text(items, "\n");
+            return;
+        }
+    }
+}
+
 static ngx_str_t copy_to_pool(ngx_pool_t *pool, const struct hm_buf *text)
 {
     u_char *copy = text->size ? ngx_pstrdup(pool, &(ngx_str_t){text->size, text->data}) : NULL;
     return (ngx_str_t){copy ? text->size : 0, copy};
 }
 
-ngx_str_t ngx_hivemind_list_local_items(ngx_cycle_t *cycle, ngx_str_t *login_servers,
-                                        ngx_str_t *hiding_servers)
+ngx_str_t ngx_hivemind_list_local_items(ngx_cycle_t *cycle, ngx_str_t *hiding_servers)
 {
     HM_LOCAL(hm_buf, servers);
     HM_LOCAL(hm_buf, items);
     HM_LOCAL(hm_nginx_config, config);
     hm_nginx_config_read((const char *)cycle->conf_file.data, &config);
+    note_missing_login_location(&items, hm_nginx_find_block(&config, "http"));
     const struct hm_nginx_directive *stream = hm_nginx_find_block(&config, "stream");
     EACH_DIRECTIVE(stream, server) {
         if (strcmp(server->words[0], "server") == 0) {
@@ -178,9 +205,6 @@ ngx_str_t ngx_hivemind_list_local_items(ngx_cycle_t *cycle, ngx_str_t *login_ser
             add_http_server(&items, server);
         }
     }
-    hm_login_servers_list(&config, HM_NGINX_ZONE_PATTERN, &servers);
-    *login_servers = copy_to_pool(cycle->pool, &servers);
-    hm_buf_clear(&servers);
     hm_hiding_servers_list(&config, HM_NGINX_ZONE_PATTERN, &servers);
     *hiding_servers = copy_to_pool(cycle->pool, &servers);
     return copy_to_pool(cycle->pool, &items);

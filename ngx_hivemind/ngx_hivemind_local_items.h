@@ -6,7 +6,5 @@
 
 /* Returns the value for this node's record, allocated from the cycle's pool. Call in the master,
  * which can read all files, after nginx has accepted the configuration. The list is incomplete if
- * memory runs out. Likewise sets the other two texts to the results of hm_login_servers_list and
- * hm_hiding_servers_list. */
-ngx_str_t ngx_hivemind_list_local_items(ngx_cycle_t *cycle, ngx_str_t *login_servers,
-                                        ngx_str_t *hiding_servers);
+ * memory runs out. Likewise sets `hiding_servers` to the result of hm_hiding_servers_list. */
+ngx_str_t ngx_hivemind_list_local_items(ngx_cycle_t *cycle, ngx_str_t *hiding_servers);

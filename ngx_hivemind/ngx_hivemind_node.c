@@ -422,7 +422,6 @@ static void start_feeder(struct ngx_hivemind_conf *conf, int lock)
         .hidden = conf->sites == 0,
         .certificates = conf->has_certificates,
         .local_items = {conf->local_items.data, conf->local_items.len},
-        .login_servers = {conf->login_servers.data, conf->login_servers.len},
         .hiding_servers = {conf->hiding_servers.data, conf->hiding_servers.len},
         .public_address = {conf->public_address.data, conf->public_address.len},
     };

@@ -14,7 +14,7 @@
 extern const char ngx_hivemind_build[] __attribute__((weak));
 /* Looks up a virtual host in the table. The result is valid until the next call. */
 __attribute__((weak)) const struct hm_site *ngx_hivemind_find_site(ngx_str_t name);
-/* The equivalent of ngx_http_hivemind_may_reach for a stream client. */
+/* The equivalent of ngx_http_hivemind_check_target for a stream client, which passes no login. */
 __attribute__((weak)) bool ngx_hivemind_may_connect(const ngx_connection_t *c,
                                                     const struct hm_balance_target *target,
                                                     ngx_str_t name);
@@ -60,6 +60,9 @@ bool ngx_hivemind_set_target(const struct ngx_hivemind_upstream *upstream, ngx_s
 /* Sets the target's tag and hash key from the values of tag= and hash= for this request. An empty
  * value has no effect. */
 void ngx_hivemind_set_selection(ngx_str_t tag, ngx_str_t hash, struct hm_balance_target *target);
+
+/* Takes the place of a site's id for a route from another service. No site or pool has this id. */
+#define NGX_HIVEMIND_ROUTED_SITE 6u
 
 /* Per-request state. Every attempt chooses an endpoint from the current table. */
 struct ngx_hivemind_peer {

@@ -27,6 +27,11 @@ static const struct {
     [NGX_HIVEMIND_REQUEST_LOOP] = {"request_loop", NGX_HTTP_BAD_GATEWAY},
     [NGX_HIVEMIND_STRIP_UNSUPPORTED] = {"strip_unsupported", NGX_HTTP_BAD_GATEWAY},
     [NGX_HIVEMIND_NOT_READY] = {"not_ready", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_BODY_TOO_LARGE] = {"body_too_large", NGX_HTTP_REQUEST_ENTITY_TOO_LARGE},
+    [NGX_HIVEMIND_LOGIN_REQUIRED] = {"login_required", NGX_HTTP_UNAUTHORIZED},
+    [NGX_HIVEMIND_LOGIN_DENIED] = {"login_denied", NGX_HTTP_FORBIDDEN},
+    [NGX_HIVEMIND_LOGIN_FAILED] = {"login_failed", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_LOGIN_SKIPPED] = {"login_skipped", NGX_HTTP_BAD_GATEWAY},
 };
 
 /* ---- the routing table ---- */
@@ -136,7 +141,8 @@ static void count_outcome(void *data)
 {
     const struct ngx_http_hivemind_outcome *outcome = data;
     if (!outcome->peer || !ngx_hivemind_counts ||
-        outcome->reason == NGX_HIVEMIND_SERVICE_ALLOWLIST) {
+        outcome->reason == NGX_HIVEMIND_SERVICE_ALLOWLIST ||
+        outcome->reason == NGX_HIVEMIND_LOGIN_SKIPPED) {
         return;
     }
     bool is_error = (outcome->reason || outcome->has_error_status) && !outcome->is_preview;

@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/base/words.h"
+#include "ngx_hivemind/ngx_http_hivemind_identity.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 
 bool ngx_http_hivemind_is_https(ngx_http_request_t *r)
@@ -11,7 +12,8 @@ bool ngx_http_hivemind_is_https(ngx_http_request_t *r)
         return true;
     }
     struct hm_bytes x_forwarded_proto = {0}, forwarded_proto = {0};
-    for (ngx_list_part_t *part = &r->headers_in.headers.part; part; part = part->next) {
+    for (const ngx_list_part_t *part = ngx_http_hivemind_client_headers(r); part;
+         part = part->next) {
         HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
             struct hm_bytes key = {header->lowcase_key, header->lowcase_key ? header->key.len : 0};
             struct hm_bytes value = {header->value.data, header->value.len};

@@ -3,9 +3,12 @@
 #include "core/io/os/default_gateways.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_cache.h"
+#include "ngx_hivemind/ngx_http_hivemind_identity.h"
+#include "ngx_hivemind/ngx_http_hivemind_location.h"
+#include "ngx_hivemind/ngx_http_hivemind_login.h"
 #include "ngx_hivemind/ngx_http_hivemind_outcome.h"
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
-#include "ngx_hivemind/ngx_http_hivemind_scheme.h"
+#include "ngx_hivemind/ngx_http_hivemind_site_options.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 #include "ngx_hivemind/routing/prefix_removal.h"
@@ -60,11 +63,14 @@ static bool allows_client(const ngx_connection_t *c, struct allowlists lists,
     ngx_log_error(
         NGX_LOG_ERR, c->log, 0,
         "hivemind: the IP allowlist of \"%*s\" denies access to %s%s. To allow more "
-        "clients, change `allow` of the site or of its route, and run `hivemind site apply`",
+        "clients, change `allow` of the site or of its route, and run `hivemind site apply`%s",
         lists.site->name_size, lists.site->name,
         is_addr ? HM_IP_TEXT(&addr) : "a client whose address is hidden by a proxy",
         is_gateway(&addr) ? " (the default gateway, which may forward traffic from any client)"
-                          : "");
+                          : "",
+        lists.site->kind == HM_ROUTE_SERVICE
+            ? ". If a site of the service has a login, only upstreams with vhost= admit clients"
+            : "");
     return false;
 }
 
@@ -125,7 +131,8 @@ static bool lacks_headers(const ngx_http_request_t *r)
 static bool admits_client(ngx_http_request_t *r, struct allowlists lists)
 {
     bool admitted = !lacks_headers(r) && admits_connection(r->connection, lists);
-    for (ngx_list_part_t *part = &r->headers_in.headers.part; part; part = part->next) {
+    for (const ngx_list_part_t *part = ngx_http_hivemind_client_headers(r); part;
+         part = part->next) {
         HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
             admitted = admitted && allows_header(r->connection, lists, header);
         }
@@ -149,8 +156,10 @@ static ngx_int_t check_restrictions(ngx_http_request_t *r, const struct hm_site 
     return NGX_OK;
 }
 
-/* Returns NGX_OK if the site's routes allow every interpretation of a path, or an HTTP status. */
-static ngx_int_t check_path(ngx_http_request_t *r, const struct hm_site *site, struct hm_bytes text)
+/* Returns NGX_OK if the site's routes allow every interpretation of a path, or an HTTP status.
+ * Adds the logins of the path to `need`. */
+static ngx_int_t check_path(ngx_http_request_t *r, const struct hm_site *site, struct hm_bytes text,
+                            struct hm_login_need *need)
 {
     uint8_t *buffer = ngx_pnalloc(r->pool, text.size + 1);
     if (buffer == NULL) {
@@ -159,17 +168,22 @@ static ngx_int_t check_path(ngx_http_request_t *r, const struct hm_site *site, s
     struct hm_request_path path = hm_request_path_parse(text, buffer);
     if (path.has_dot_segment) {
         ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
-                      "hivemind: invalid path: \"%*s\" has routes, so a path cannot contain the "
-                      "segments \".\" and \"..\"",
+                      "hivemind: invalid path: \"%*s\" has routes or a login, so a path cannot "
+                      "contain the segments \".\" and \"..\"",
                       site->name_size, site->name);
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
+    }
+    if (site->has_login) {
+        hm_site_add_logins(&site->declaration, &path, need);
+        need->is_ambiguous |= path.may_have_host;
     }
     return check_restrictions(r, site, hm_site_find_restrictions(&site->declaration, &path));
 }
 
 /* Checks what remains of `text` after `route` has removed its prefix. Returns as check_path. */
 static ngx_int_t check_stripped_path(ngx_http_request_t *r, const struct hm_site *site,
-                                     const struct hm_declared_route *route, struct hm_bytes text)
+                                     const struct hm_declared_route *route, struct hm_bytes text,
+                                     struct hm_login_need *need)
 {
     uint8_t *buffer = ngx_pnalloc(r->pool, 2 * text.size + 1);
     if (buffer == NULL) {
@@ -188,6 +202,9 @@ static ngx_int_t check_stripped_path(ngx_http_request_t *r, const struct hm_site
                       "cannot begin with two separators");
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
     }
+    if (site->has_login) {
+        hm_site_add_alias_logins(&site->declaration, route, &path, need);
+    }
     return check_restrictions(r, site,
                               hm_site_find_alias_restrictions(&site->declaration, route, &path));
 }
@@ -200,14 +217,14 @@ static const struct hm_declared_route *find_route(const ngx_http_request_t *r,
 
 /* Checks a path with and without the prefix that its route removes. Returns as check_path. */
 static ngx_int_t check_path_forms(ngx_http_request_t *r, const struct hm_site *site,
-                                  struct hm_bytes text)
+                                  struct hm_bytes text, struct hm_login_need *need)
 {
-    ngx_int_t status = check_path(r, site, text);
+    ngx_int_t status = check_path(r, site, text, need);
     if (status != NGX_OK || !site->strips) {
         return status;
     }
     const struct hm_declared_route *route = find_route(r, site);
-    return route && route->strip ? check_stripped_path(r, site, route, text) : NGX_OK;
+    return route && route->strip ? check_stripped_path(r, site, route, text, need) : NGX_OK;
 }
 
 /* Returns true if `error_page` has replaced the URI. A named location keeps the URI. */
@@ -218,7 +235,8 @@ static bool is_error_page(const ngx_http_request_t *r)
 
 /* Checks the path that the client sent, and the path that nginx has normalized or rewritten. The
  * configuration decides which of the two paths the backend receives. Returns as check_path. */
-static ngx_int_t check_routes(ngx_http_request_t *r, const struct hm_site *site)
+static ngx_int_t check_routes(ngx_http_request_t *r, const struct hm_site *site,
+                              struct hm_login_need *need)
 {
     struct hm_bytes current = {r->uri.data, r->uri.len};
     struct hm_bytes original = {r->unparsed_uri.data, r->unparsed_uri.len};
@@ -228,18 +246,42 @@ static ngx_int_t check_routes(ngx_http_request_t *r, const struct hm_site *site)
     }
     ngx_int_t status = NGX_OK;
     if (r == r->main && !is_error_page(r) && !hm_bytes_equal(original, current)) {
-        status = check_path_forms(r, site, original);
+        status = check_path_forms(r, site, original, need);
     }
-    return status == NGX_OK ? check_path_forms(r, site, current) : status;
+    return status == NGX_OK ? check_path_forms(r, site, current, need) : status;
 }
 
-/* Returns NGX_OK if a site and its routes allow the request, or an HTTP status. */
-static inline ngx_int_t check_site(ngx_http_request_t *r, const struct hm_site *site)
+/* Like check_routes, for a site with a login. A login service may read "//admin/health" or
+ * "/health#/../admin" as "/health", so such paths are refused. */
+static ngx_int_t check_login_routes(ngx_http_request_t *r, const struct hm_site *site,
+                                    struct hm_login_need *need)
+{
+    ngx_int_t status = check_routes(r, site, need);
+    u_char *uri = r->unparsed_uri.data;
+    bool has_fragment = uri && ngx_strlchr(uri, uri + r->unparsed_uri.len, '#');
+    if (status == NGX_OK && (need->is_ambiguous || has_fragment || lacks_headers(r))) {
+        ngx_log_error(
+            NGX_LOG_ERR, r->connection->log, 0,
+            "hivemind: invalid path: \"%*s\" has a login, so a path cannot contain \"#\", "
+            "begin with two separators, or match two different logins",
+            site->name_size, site->name);
+        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
+    }
+    return status;
+}
+
+/* Returns NGX_OK if the allowlists of a site and its routes allow the request, or an HTTP status.
+ * Sets the zeroed `need` to the login that the request must pass too. */
+static inline ngx_int_t check_site(ngx_http_request_t *r, const struct hm_site *site,
+                                   struct hm_login_need *need)
 {
     if (site->is_closed && !admits_client(r, (struct allowlists){.site = site})) {
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_SITE_ALLOWLIST);
     }
-    return site->declaration.routes_count ? check_routes(r, site) : NGX_OK;
+    if (site->has_login) {
+        return check_login_routes(r, site, need);
+    }
+    return site->declaration.routes_count ? check_routes(r, site, need) : NGX_OK;
 }
 
 /* Returns the table entry with the target's rules, or NULL if its site has moved to another
@@ -267,21 +309,34 @@ static const struct hm_site *site_of_route(const ngx_http_request_t *r,
     return route && hm_name_equal(&route->service, &peer->target.service) ? site : NULL;
 }
 
-bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct ngx_hivemind_peer *peer)
+enum ngx_hivemind_reason ngx_http_hivemind_check_target(ngx_http_request_t *r,
+                                                        const struct ngx_hivemind_peer *peer)
 {
-    if (!hm_table_has_rules(&ngx_hivemind_table)) {
-        return true;
+    if (!hm_table_has_rules(&ngx_hivemind_table) || ngx_http_hivemind_is_login_check(r)) {
+        return NGX_HIVEMIND_NO_REASON;
     }
     const struct hm_site *site =
         peer->has_path_route ? site_of_route(r, peer) : site_of_target(&peer->target, peer->value);
-    return site && check_site(r, site) == NGX_OK;
+    struct hm_login_need need = {0};
+    if (!site || check_site(r, site, &need) != NGX_OK) {
+        return NGX_HIVEMIND_SERVICE_ALLOWLIST;
+    }
+    if (site->has_login && !ngx_http_hivemind_has_passed_login(r, site, need.login)) {
+        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                      "hivemind: the request has not passed the login of \"%*s\". Only requests "
+                      "with that host name can reach the site",
+                      site->name_size, site->name);
+        return NGX_HIVEMIND_LOGIN_SKIPPED;
+    }
+    return NGX_HIVEMIND_NO_REASON;
 }
 
 bool ngx_hivemind_may_connect(const ngx_connection_t *c, const struct hm_balance_target *target,
                               ngx_str_t name)
 {
     const struct hm_site *site = site_of_target(target, name);
-    return site && (!site->is_closed || admits_connection(c, (struct allowlists){.site = site}));
+    return site && !hm_site_options_login(&site->declaration.options) &&
+           (!site->is_closed || admits_connection(c, (struct allowlists){.site = site}));
 }
 
 bool ngx_http_hivemind_remove_prefix(ngx_http_request_t *r, struct hm_bytes prefix)
@@ -317,9 +372,35 @@ static const struct hm_site *site_of_server(ngx_http_request_t *r, const struct 
     return name.size ? hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &of_server) : site;
 }
 
-/* Applies check_site to `host`, which may have a port. `count` counts the hosts that differ from
- * the request's host. */
-static ngx_int_t check_host(ngx_http_request_t *r, struct hm_bytes host, size_t *count)
+/* What the sites that a request names require of the request. */
+struct requirements {
+    struct hm_login_need need; /* of the request's own host */
+    bool states_login;         /* one of the sites has the key `login` */
+    size_t host_count;         /* the other hosts in the headers */
+};
+
+/* Like check_site, for a site other than the request's host. The login service learns only that
+ * host, so no further login can be checked. */
+static inline ngx_int_t check_other_site(ngx_http_request_t *r, const struct hm_site *site,
+                                         struct requirements *requirements)
+{
+    struct hm_login_need need = {0};
+    ngx_int_t status = check_site(r, site, &need);
+    requirements->states_login |= site->states_login;
+    if (status == NGX_OK && need.login &&
+        !hm_site_login_equal(need.login, requirements->need.login)) {
+        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                      "hivemind: the server or a header of the request names \"%*s\", whose login "
+                      "the host \"%V\" does not have",
+                      site->name_size, site->name, &r->headers_in.server);
+        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_DENIED);
+    }
+    return status;
+}
+
+/* Applies check_other_site to `host`, which may have a port. */
+static ngx_int_t check_host(ngx_http_request_t *r, struct hm_bytes host,
+                            struct requirements *requirements)
 {
     const uint8_t *port = host.size ? memchr(host.data, ':', host.size) : NULL;
     struct hm_bytes name = {host.data, port ? (size_t)(port - host.data) : host.size};
@@ -330,13 +411,14 @@ static ngx_int_t check_host(ngx_http_request_t *r, struct hm_bytes host, size_t 
                        (struct hm_bytes){r->headers_in.server.data, r->headers_in.server.len})) {
         return NGX_OK;
     }
-    if (++*count > HEADER_HOSTS_MAX) {
+    if (++requirements->host_count > HEADER_HOSTS_MAX) {
         ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
                       "hivemind: invalid request: the forwarding headers name more than %ud hosts",
                       HEADER_HOSTS_MAX);
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_TOO_MANY_HOSTS);
     }
-    return check_site(r, hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &other));
+    return check_other_site(r, hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &other),
+                            requirements);
 }
 
 /* Removes the next host from `value`, the rest of the header `key`. Returns false at the end, and
@@ -355,62 +437,81 @@ static bool pop_header_host(struct hm_bytes key, struct hm_bytes *value, struct 
     return hm_text_is(key, "forwarded") && hm_forwarded_next_parameter(value, "host", host);
 }
 
-/* Applies check_site to every site that a backend may take from the headers. nginx prefers a host
- * in the request line, but `$http_host`, FastCGI, uwsgi and SCGI pass the Host header on.
+/* Applies check_other_site to every site that a backend may take from the headers. nginx prefers a
+ * host in the request line, but `$http_host`, FastCGI, uwsgi and SCGI pass the Host header on.
  * Frameworks that trust their proxy prefer the forwarding headers. */
-static ngx_int_t check_host_headers(ngx_http_request_t *r)
+static ngx_int_t check_host_headers(ngx_http_request_t *r, struct requirements *requirements)
 {
     ngx_int_t status = NGX_OK;
-    size_t count = 0;
-    for (ngx_list_part_t *part = &r->headers_in.headers.part; part; part = part->next) {
+    for (const ngx_list_part_t *part = ngx_http_hivemind_client_headers(r); part;
+         part = part->next) {
         HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
             struct hm_bytes key = {header->lowcase_key, header->lowcase_key ? header->key.len : 0};
             struct hm_bytes value = {header->value.data, header->value.len}, host;
             while (status == NGX_OK && pop_header_host(key, &value, &host)) {
-                status = check_host(r, host, &count);
+                status = check_host(r, host, requirements);
             }
         }
     }
     return status;
 }
 
-/* Redirects to another site, preserving the scheme, port and path. Browsers must not cache the
- * redirect forever, or they would loop if it were later reversed. */
-static ngx_int_t redirect_to_site(ngx_http_request_t *r, struct hm_bytes target)
+/* Applies the allowlists and the login. Returns NGX_OK, NGX_AGAIN or an HTTP status. */
+static ngx_int_t check_access(ngx_http_request_t *r, const struct hm_site *site)
 {
-    const char *host = r->headers_in.host ? (char *)r->headers_in.host->value.data : "";
-    const char *port = host + strcspn(host, ":");
-    size_t port_size = *port ? 1 + strspn(port + 1, "0123456789") : 0;
-    bool is_tls = ngx_http_hivemind_is_https(r);
-    u_char *url =
-        ngx_pnalloc(r->pool, sizeof "https://" + target.size + port_size + r->unparsed_uri.len);
-    if (url == NULL) {
-        return NGX_HTTP_INTERNAL_SERVER_ERROR;
+    struct requirements requirements = {.states_login = site->states_login};
+    ngx_int_t status = check_site(r, site, &requirements.need);
+    if (status == NGX_OK) {
+        status = check_other_site(r, site_of_server(r, site), &requirements);
     }
-    ngx_sprintf(url, "http%s://%*s%*s%V%Z", is_tls ? "s" : "", target.size, target.data, port_size,
-                port, &r->unparsed_uri);
-    bool added = ngx_http_hivemind_add_header(r, "Location", (char *)url) &&
-                 ngx_http_hivemind_add_header(r, "Cache-Control", "max-age=3600");
-    return added ? NGX_HTTP_PERMANENT_REDIRECT : NGX_HTTP_INTERNAL_SERVER_ERROR;
+    if (status == NGX_OK) {
+        status = check_host_headers(r, &requirements);
+    }
+    /* The session of a client belongs to the target of a redirected name. */
+    bool is_redirected = site->target.size && r == r->main;
+    if (status == NGX_OK && requirements.states_login && !is_redirected) {
+        status = ngx_http_hivemind_require_login(r, site, requirements.need.login);
+    }
+    return status;
+}
+
+/* As the module's context of a request: the site has no response headers. */
+static char without_headers;
+
+bool ngx_http_hivemind_apply_site_headers(ngx_http_request_t *r)
+{
+    if (ngx_http_get_module_ctx(r, ngx_http_hivemind_module) == &without_headers || r != r->main ||
+        !hm_table_has_rules(&ngx_hivemind_table)) {
+        return true;
+    }
+    return ngx_http_hivemind_set_site_headers(r, ngx_hivemind_find_site(r->headers_in.server));
 }
 
 static ngx_int_t apply_rules(ngx_http_request_t *r)
 {
-    if (!hm_table_has_rules(&ngx_hivemind_table)) {
-        return NGX_DECLINED;
+    if (ngx_http_hivemind_is_login_check(r)) {
+        return ngx_http_hivemind_prepare_login_check(r);
     }
-    const struct hm_site *site = ngx_hivemind_find_site(r->headers_in.server);
-    ngx_int_t status = check_site(r, site);
-    if (status == NGX_OK) {
-        status = check_site(r, site_of_server(r, site));
+    const struct hm_site *site = NULL;
+    ngx_int_t status = NGX_OK;
+    if (hm_table_has_rules(&ngx_hivemind_table)) {
+        site = ngx_hivemind_find_site(r->headers_in.server);
+        status = check_access(r, site);
     }
-    if (status == NGX_OK) {
-        status = check_host_headers(r);
+    if (!site || site->header_count == 0) { /* spares the header filter a lookup */
+        ngx_http_set_ctx(r, &without_headers, ngx_http_hivemind_module);
     }
-    if (status != NGX_OK) {
-        return status;
+    if (status != NGX_OK || r != r->main) {
+        return status == NGX_OK ? NGX_DECLINED : status;
     }
-    return site->target.size && r == r->main ? redirect_to_site(r, site->target) : NGX_DECLINED;
+    if (r->headers_in.content_length_n > 0 || r->headers_in.chunked) {
+        status = ngx_http_hivemind_limit_body(r, site);
+        if (status != NGX_OK) {
+            return status;
+        }
+    }
+    bool may_redirect = site && (site->target.size || site->has_options);
+    return may_redirect ? ngx_http_hivemind_apply_redirects(r, site) : NGX_DECLINED;
 }
 
 /* The handler is the last one before the access phase. That is after `return` and `real_ip`, and

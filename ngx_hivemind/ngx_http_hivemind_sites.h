@@ -8,12 +8,16 @@
 #include <ngx_core.h>
 #include <ngx_http.h>
 
-#include "ngx_hivemind/ngx_hivemind_upstream.h"
+#include "ngx_hivemind/ngx_http_hivemind_outcome.h"
 
-/* Returns true if the allowlists permit the client to reach the peer's target. Call this after
- * choosing an instance: the upstream's name may differ from the request's host, and the rules may
- * have arrived with the instance while the request was waiting or its body was being read. */
-bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct ngx_hivemind_peer *peer);
+/* Returns why the allowlists or a login keep the client from the peer's target, or else
+ * NGX_HIVEMIND_NO_REASON. Call this after choosing an instance: the upstream's name may differ from
+ * the request's host, and the rules may have arrived with the instance while the request was
+ * waiting or its body was being read. */
+enum ngx_hivemind_reason ngx_http_hivemind_check_target(ngx_http_request_t *r,
+                                                        const struct ngx_hivemind_peer *peer);
+/* Applies `response_headers` in a header filter. Returns false if memory is exhausted. */
+bool ngx_http_hivemind_apply_site_headers(ngx_http_request_t *r);
 /* Looks up the rules of a service in the table. The result is valid until the next call. */
 const struct hm_site *ngx_http_hivemind_find_service(const struct hm_name *service);
 /* Removes a prefix from the path of the request that nginx has built. Returns false if that is

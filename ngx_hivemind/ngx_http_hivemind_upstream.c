@@ -6,20 +6,20 @@
 #include "ngx_hivemind/ngx_http_hivemind_cache.h"
 #include "ngx_hivemind/ngx_http_hivemind_connection_auth.h"
 #include "ngx_hivemind/ngx_http_hivemind_location.h"
+#include "ngx_hivemind/ngx_http_hivemind_login.h"
 #include "ngx_hivemind/ngx_http_hivemind_outcome.h"
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 #include "ngx_hivemind/ngx_http_hivemind_response_headers.h"
 #include "ngx_hivemind/ngx_http_hivemind_retry.h"
+#include "ngx_hivemind/ngx_http_hivemind_site_options.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 #include "ngx_hivemind/ngx_http_hivemind_status.h"
 #include "ngx_hivemind/ngx_http_hivemind_sticky.h"
+#include "ngx_hivemind/ngx_http_hivemind_timeouts.h"
 #include "ngx_hivemind/routing/prefix_removal.h"
 #include "ngx_hivemind/routing/table_json.h"
 
 #include <ngx_http.h>
-
-/* Takes the place of a site's id for a route from another service. No site or pool has this id. */
-#define ROUTED_SITE 6u
 
 /* An invalid descriptor, so that any query of the socket's state fails. */
 #define NO_SOCKET INT_MAX
@@ -66,6 +66,7 @@ struct request {
     ngx_table_elt_t *set_cookie;         /* the last Set-Cookie header added; or NULL */
     bool has_rules;                      /* the table had rules at this or an earlier try */
     bool has_connection_auth;            /* the request has NTLM or Negotiate credentials */
+    struct ngx_http_hivemind_timeout timeout;
     bool is_stripped; /* the prefix of a route was removed, so the request keeps its target */
 };
 
@@ -89,6 +90,17 @@ static void *create_loc_conf(ngx_conf_t *cf)
 static struct upstream_conf *conf_of(const ngx_http_upstream_srv_conf_t *us)
 {
     return us->srv_conf ? ngx_http_conf_upstream_srv_conf(us, ngx_http_hivemind_module) : NULL;
+}
+
+static bool is_site_upstream(const ngx_http_upstream_srv_conf_t *us)
+{
+    return conf_of(us) && conf_of(us)->common.by_vhost;
+}
+
+static char *merge_loc_conf(ngx_conf_t *cf, void *parent, void *child)
+{
+    ngx_http_hivemind_save_body_limit(cf, is_site_upstream);
+    return ngx_http_hivemind_add_cache_condition(cf, parent, child);
 }
 
 static bool is_connected(const struct request *request)
@@ -152,12 +164,16 @@ static void follow_path_route(struct request *request)
         site->declaration.routes_count ? hm_site_find_route(&site->declaration, path) : NULL;
     peer->has_path_route = hm_site_is_left_by(site, route);
     request->is_stripped = route && route->strip;
+    request->timeout.ms =
+        site->has_options
+            ? hm_site_find_options(&site->declaration, path, HM_SITE_OPTION_TIMEOUT)->timeout_ms
+            : 0;
     if (!route) {
         return;
     }
     if (peer->has_path_route) {
         peer->target.service = route->service;
-        peer->target.site = ROUTED_SITE;
+        peer->target.site = NGX_HIVEMIND_ROUTED_SITE;
         peer->target.traits = hm_destination_of_route(site->traits).traits;
         peer->route_generation = site->generation;
     }
@@ -180,10 +196,12 @@ static void wake_waiting_request(struct ngx_hivemind_peer *peer)
     struct hm_bytes host = {peer->value.data, peer->value.len};
     enum hm_status status = HM_OK;
     /* The site may have moved to another service. */
-    if (peer->conf->by_vhost && !((struct request *)peer)->is_stripped) {
+    struct request *request = (struct request *)peer;
+    if (peer->conf->by_vhost && !request->is_stripped &&
+        !ngx_http_hivemind_is_login_check(request->r)) {
         status = hm_balance_find_site(&ngx_hivemind_table, host, &peer->target);
         if (status == HM_OK) {
-            follow_path_route((struct request *)peer);
+            follow_path_route(request);
         }
     }
     if (status != HM_BUSY &&
@@ -289,7 +307,9 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
     struct hm_table_endpoint endpoint;
     struct ngx_http_hivemind_cookie cookie;
     bool is_sticky = false;
-    if (apply_service_settings(request, &is_sticky, &cookie) != NGX_OK) {
+    ngx_http_hivemind_restore_timeout(request->r, &request->timeout);
+    if (apply_service_settings(request, &is_sticky, &cookie) != NGX_OK ||
+        !ngx_http_hivemind_apply_timeout(request->r, &request->timeout)) {
         return NGX_ERROR;
     }
     enum hm_status status = ngx_hivemind_choose(peer, &endpoint);
@@ -305,14 +325,13 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
                                       : ngx_http_hivemind_explain_no_endpoint(peer, status);
         return NGX_BUSY;
     }
-    if (!ngx_http_hivemind_may_reach(request->r, peer)) {
+    request->outcome.reason = ngx_http_hivemind_check_target(request->r, peer);
+    if (request->outcome.reason != NGX_HIVEMIND_NO_REASON) {
         end_try(request, HM_BALANCE_UNTRIED);
         request->r->upstream->cacheable = 0; /* the 502 applies only to this client */
-        request->outcome.reason = NGX_HIVEMIND_SERVICE_ALLOWLIST;
         pc->name = peer->group;
         return NGX_BUSY;
     }
-    request->outcome.reason = NGX_HIVEMIND_NO_REASON;
     uint64_t value = is_sticky ? hm_endpoint_cookie(&endpoint) : 0;
     if (is_sticky &&
         !HM_FIND(peer->target.cookies, peer->target.cookie_count, sent, *sent == value)) {
@@ -349,23 +368,6 @@ static ngx_int_t get_no_peer(ngx_peer_connection_t *pc, void *data)
     return NGX_BUSY;
 }
 
-/* Replaces `proxy_read_timeout` for a connection that the backend has upgraded. nginx reads the
- * timeout from the location's settings after each transfer, so the request gets a copy of them. */
-static void set_websocket_timeout(ngx_http_request_t *r, ngx_msec_t timeout)
-{
-    ngx_http_upstream_t *upstream = r->upstream;
-    ngx_http_upstream_conf_t *copy = ngx_palloc(r->pool, sizeof *copy);
-    if (copy == NULL) {
-        return;
-    }
-    *copy = *upstream->conf;
-    copy->read_timeout = timeout;
-    upstream->conf = copy;
-    if (upstream->peer.connection->read->timer_set) {
-        ngx_add_timer(upstream->peer.connection->read, timeout);
-    }
-}
-
 static void poll_active_request(struct ngx_hivemind_peer *peer)
 {
     const struct request *request = (struct request *)peer;
@@ -377,7 +379,7 @@ static void poll_active_request(struct ngx_hivemind_peer *peer)
     ngx_msec_t timeout = request->conf->websocket_timeout;
     if (upstream->upgrade && upstream->header_sent && timeout &&
         upstream->conf->read_timeout != timeout) {
-        set_websocket_timeout(request->r, timeout);
+        ngx_http_hivemind_set_websocket_timeout(request->r, timeout);
     }
     if (upstream->state->header_time != (ngx_msec_t)-1) {
         ngx_http_hivemind_note_response(peer, upstream->state);
@@ -555,11 +557,20 @@ static ngx_int_t init_peer(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *
     peer->kind = kind_of_connection(request);
 
     bool may_exist = read_target(r, upstream, &peer->target, &peer->value);
-    if (may_exist && upstream->common.by_vhost && hm_table_has_rules(&ngx_hivemind_table)) {
+    bool is_login_check = ngx_http_hivemind_is_login_check(r);
+    if (is_login_check) {
+        ngx_http_hivemind_route_login_check(r, &peer->target);
+        peer->has_path_route = may_exist = true;
+    } else if (may_exist && upstream->common.by_vhost && hm_table_has_rules(&ngx_hivemind_table)) {
         follow_path_route(request);
     }
+    /* Otherwise `error_page ... =` would turn a failed `auth_request` into status 200. */
+    if (r != r->main && r->header_only && !r->background) {
+        r->error_page = 1;
+    }
 
-    if ((upstream->common.tag.data || upstream->common.hash.data) &&
+    /* A client must not select the instance that checks its login. */
+    if ((upstream->common.tag.data || upstream->common.hash.data) && !is_login_check &&
         read_selection(r, upstream, &peer->target) != NGX_OK) {
         return NGX_ERROR;
     }
@@ -824,7 +835,7 @@ static char *set_handler(ngx_conf_t *cf, ngx_command_t *command, void *data)
 
 static ngx_http_output_header_filter_pt next_header_filter;
 
-/* Leaves the responses of other upstreams unchanged. */
+/* Applies only the headers of the site to the responses of other upstreams. */
 static ngx_int_t filter_response_headers(ngx_http_request_t *r)
 {
     const struct upstream_conf *upstream =
@@ -832,7 +843,7 @@ static ngx_int_t filter_response_headers(ngx_http_request_t *r)
     if (upstream && upstream->balances) {
         ngx_http_hivemind_adapt_response(r);
     }
-    return next_header_filter(r);
+    return ngx_http_hivemind_apply_site_headers(r) ? next_header_filter(r) : NGX_ERROR;
 }
 
 static ngx_int_t finish_configuration(ngx_conf_t *cf)
@@ -864,7 +875,7 @@ static ngx_http_module_t context = {
     .postconfiguration = finish_configuration,
     .create_srv_conf = create_srv_conf,
     .create_loc_conf = create_loc_conf,
-    .merge_loc_conf = ngx_http_hivemind_add_cache_condition,
+    .merge_loc_conf = merge_loc_conf,
 };
 
 ngx_module_t ngx_http_hivemind_module = {

@@ -14,6 +14,7 @@ service_sources = files(
   'site_access.c',
   'site_advice.c',
   'site_declaration.c',
+  'site_options.c',
   'site_selection.c',
   'site_settings.c',
   'split_protocols.c',

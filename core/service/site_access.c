@@ -8,13 +8,14 @@ _Static_assert(HM_SITE_ROUTES_MAX <= 8 * sizeof(hm_route_set), "a set has a bit 
 /* ---- names ---- */
 
 /* Gives an undeclared name the rules of a wildcard. A wildcard that redirects passes on only its
- * allowlist, because the name has instances of its own. */
+ * allowlist and its options, because the name has instances of its own. */
 static void inherit_rules(struct hm_name_rules *rules, const struct hm_site_declaration *wildcard,
                           struct hm_arena *arena)
 {
     struct hm_site_declaration *site = &rules->site;
     rules->source = hm_arena_copy(arena, wildcard->name);
     site->allow = wildcard->allow;
+    site->options = wildcard->options;
     if (wildcard->routes_count == 0) {
         return;
     }
@@ -117,7 +118,14 @@ struct aliased_request {
     const struct hm_site_declaration *site;
     const struct hm_declared_route *alias;
     const struct hm_request_path *path;
+    bool is_about_logins; /* otherwise the question is which allowlists apply */
 };
+
+static bool states_clients(const struct aliased_request *request,
+                           const struct hm_declared_route *route)
+{
+    return request->is_about_logins ? route->options.states_login : !route->omits_allow;
+}
 
 /* Returns true if a route below `prefix` states its own clients for the same path of the same
  * service. */
@@ -128,7 +136,7 @@ static bool is_exempt(const struct aliased_request *request, struct hm_bytes pre
             route->prefix.size > prefix.size && hm_path_has_prefix(route->prefix, prefix);
         bool forwards_same_path =
             !route->strip && hm_name_equal(&route->service, &request->alias->service);
-        if (is_nested && forwards_same_path && !route->omits_allow &&
+        if (is_nested && forwards_same_path && states_clients(request, route) &&
             hm_request_path_must_match(request->path, route->prefix)) {
             return true;
         }
@@ -161,8 +169,19 @@ static bool inherits_allowlist(const struct hm_site_declaration *site,
                         hm_path_has_prefix(nested->prefix, between->prefix));
 }
 
+static bool inherits_restriction(const struct aliased_request *request,
+                                 const struct hm_declared_route *nested,
+                                 const struct hm_declared_route *route)
+{
+    if (request->is_about_logins) {
+        return hm_site_find_options(request->site, nested->prefix, HM_SITE_OPTION_LOGIN) ==
+               &route->options;
+    }
+    return inherits_allowlist(request->site, nested, route);
+}
+
 /* A route restricts its prefix in its own service, in the service that would receive the prefix
- * without the route, and in the services of the routes that inherit its allowlist. */
+ * without the route, and in the services of the routes that inherit its restriction. */
 static bool restricts_alias(const struct aliased_request *request,
                             const struct hm_declared_route *route)
 {
@@ -174,7 +193,7 @@ static bool restricts_alias(const struct aliased_request *request,
     return may_reach(request, route, route->prefix) ||
            may_reach(request, hm_site_find_route(site, parent), route->prefix) ||
            HM_FIND(site->routes, site->routes_count, nested,
-                   inherits_allowlist(site, nested, route) &&
+                   nested->service.size && inherits_restriction(request, nested, route) &&
                        may_reach(request, nested, nested->prefix));
 }
 
@@ -227,6 +246,82 @@ void hm_site_find_clients(const struct hm_site_declaration *site, struct hm_byte
         apply_restrictions(site, route, hm_site_backend_path(site, path), allow);
     }
 }
+
+/* ---- logins ---- */
+
+/* `login` may be NULL. */
+static void add_login(struct hm_login_need *need, const struct hm_site_login *login)
+{
+    if (!need->login) {
+        need->login = login;
+    } else if (login && !hm_site_login_equal(need->login, login)) {
+        need->is_ambiguous = true;
+    }
+}
+
+/* Returns true if every backend finds the path below a longer route that states `login`. */
+static bool is_login_replaced(const struct hm_site_declaration *site, struct hm_bytes prefix,
+                              const struct hm_request_path *path)
+{
+    return HM_FIND(site->routes, site->routes_count, nested,
+                   nested->options.states_login && nested->prefix.size > prefix.size &&
+                       hm_bytes_has_prefix(nested->prefix, prefix) &&
+                       (prefix.size == 0 || nested->prefix.data[prefix.size] == '/') &&
+                       hm_request_path_must_match(path, nested->prefix));
+}
+
+void hm_site_add_logins(const struct hm_site_declaration *site, const struct hm_request_path *path,
+                        struct hm_login_need *need)
+{
+    if (!is_login_replaced(site, hm_bytes_of_text(""), path)) {
+        add_login(need, hm_site_options_login(&site->options));
+    }
+    HM_EACH(site->routes, site->routes_count, route) {
+        const struct hm_site_login *login = hm_site_options_login(&route->options);
+        if (login && hm_request_path_may_match(path, route->prefix) &&
+            !is_login_replaced(site, route->prefix, path)) {
+            add_login(need, login);
+        }
+    }
+}
+
+void hm_site_add_alias_logins(const struct hm_site_declaration *site,
+                              const struct hm_declared_route *alias,
+                              const struct hm_request_path *backend_path,
+                              struct hm_login_need *need)
+{
+    const struct aliased_request request = {site, alias, backend_path, .is_about_logins = true};
+    /* No valid declaration has such a route, but rule 3 can give it to a name. */
+    if (hm_site_route_evades_login(site, alias)) {
+        add_login(need, &site->options.login);
+    }
+    HM_EACH(site->routes, site->routes_count, route) {
+        const struct hm_site_login *login = hm_site_options_login(&route->options);
+        if (login && route != alias && restricts_alias(&request, route)) {
+            add_login(need, login);
+        }
+    }
+}
+
+struct hm_login_need hm_site_find_login(const struct hm_site_declaration *site,
+                                        struct hm_bytes path)
+{
+    struct hm_login_need need = {0};
+    if (!hm_site_has_login(site)) {
+        return need;
+    }
+    HM_AUTO_FREE uint8_t *buffer = hm_alloc(path.size + 2, 1);
+    struct hm_request_path parsed = hm_request_path_parse(path, buffer);
+    hm_site_add_logins(site, &parsed, &need);
+    const struct hm_declared_route *route = hm_site_find_route(site, path);
+    if (route && route->strip) {
+        parsed = hm_request_path_parse(hm_site_backend_path(site, path), buffer);
+        hm_site_add_alias_logins(site, route, &parsed, &need);
+    }
+    return need;
+}
+
+/* ---- rule 5 ---- */
 
 static bool have_same_clients(const struct hm_site_declaration *site,
                               const struct hm_declared_route *a, const struct hm_declared_route *b)

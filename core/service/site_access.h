@@ -68,6 +68,29 @@ hm_route_set hm_site_find_alias_restrictions(const struct hm_site_declaration *s
 void hm_site_find_clients(const struct hm_site_declaration *site, struct hm_bytes path,
                           struct hm_buf *allow);
 
+/* ---- logins ---- */
+
+/* The login that a request needs. A zeroed struct needs none. */
+struct hm_login_need {
+    const struct hm_site_login *login; /* points into the declaration */
+    bool is_ambiguous; /* the request may need a second, different login, and must be refused */
+};
+
+/* Adds the logins of all interpretations of `path`, which must not have a dot segment. */
+void hm_site_add_logins(const struct hm_site_declaration *site, const struct hm_request_path *path,
+                        struct hm_login_need *need);
+/* Likewise adds the logins of the other paths to `backend_path`; see
+ * hm_site_find_alias_restrictions. */
+void hm_site_add_alias_logins(const struct hm_site_declaration *site,
+                              const struct hm_declared_route *alias,
+                              const struct hm_request_path *backend_path,
+                              struct hm_login_need *need);
+/* Returns the login that nginx requires for `path`, a normalized URI. */
+struct hm_login_need hm_site_find_login(const struct hm_site_declaration *site,
+                                        struct hm_bytes path);
+
+/* ---- rule 5 ---- */
+
 /* Checks rule 5 for a valid declaration. If two routes with `strip` lead to the same service for
  * different clients, returns the later route, and sets `earlier`. Otherwise returns NULL. Stored
  * declarations may violate the rule. */

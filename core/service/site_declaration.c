@@ -7,9 +7,10 @@
 #include <hivemind/sites.h>
 
 /* With these limits, the rules of every declaration fit into nginx's HM_SITE_RULES_BYTES. */
-#define ALLOW_BYTES_MAX       3500u
-#define PREFIX_BYTES_MAX      255u
-#define SITE_ROUTES_BYTES_MAX 8192u
+#define ALLOW_BYTES_MAX        3500u
+#define PREFIX_BYTES_MAX       255u
+#define SITE_ROUTES_BYTES_MAX  8192u
+#define SITE_HEADERS_BYTES_MAX 4096u
 /* The keywords and separators of one route in those rules. */
 #define ROUTE_OVERHEAD_BYTES 48u
 
@@ -103,17 +104,32 @@ bool hm_site_route_lifts_allowlist(const struct hm_declared_route *nested,
     return nested->service.size || (hm_site_route_is_exemption(nested) && route->service.size == 0);
 }
 
+bool hm_site_route_evades_login(const struct hm_site_declaration *site,
+                                const struct hm_declared_route *route)
+{
+    return route->strip && hm_site_options_login(&site->options) &&
+           hm_name_equal(&route->service, &site->service) &&
+           !hm_site_options_login(hm_site_find_options(site, route->prefix, HM_SITE_OPTION_LOGIN));
+}
+
 static const char *find_target_error(const struct hm_site_declaration *site,
                                      const struct hm_declared_route *route)
 {
+    if (hm_site_route_evades_login(site, route)) {
+        return "with `strip` and `login: none`, the route would open every page of the site: "
+               "remove one of the two keys";
+    }
     if (route->service.size) {
         return find_service_error(&route->service);
     }
     if (route->strip) {
         return "a route without a service cannot have `strip`";
     }
+    if (route->redirect.size || !hm_site_options_are_empty(&route->options)) {
+        return NULL;
+    }
     if (route->omits_allow) {
-        return "a route needs `service` or `allow`";
+        return "a route needs `service` or `allow`, or another key that has an effect";
     }
     if (hm_site_route_is_exemption(route) &&
         !HM_FIND(site->routes, site->routes_count, shorter,
@@ -135,6 +151,10 @@ static const char *find_route_allow_error(const struct hm_declared_route *route)
 static size_t measure_route(const struct hm_declared_route *route)
 {
     size_t bytes = ROUTE_OVERHEAD_BYTES + route->prefix.size + route->service.size;
+    bytes += hm_site_options_measure(&route->options);
+    if (route->redirect.size) {
+        bytes += ROUTE_OVERHEAD_BYTES + route->redirect.size;
+    }
     if (route->strip) {
         bytes += route->prefix.size;
     }
@@ -150,7 +170,8 @@ static const char *find_size_error(const struct hm_site_declaration *site, uint3
         return "a site can have at most 32 routes";
     }
     if (HM_SUM(site->routes, item + 1, route, measure_route(route)) > SITE_ROUTES_BYTES_MAX) {
-        return "the routes of a site are limited to 8,192 bytes: shorten their allowlists";
+        return "the routes of a site are limited to 8,192 bytes: shorten their allowlists and "
+               "headers";
     }
     return NULL;
 }
@@ -166,6 +187,31 @@ static void note_error(struct hm_site_error *error, enum hm_site_field field, ui
     }
 }
 
+static struct hm_option_error find_options_error(const struct hm_site_options *options)
+{
+    struct hm_option_error error = hm_site_options_find_error(options);
+    if (!error.message && options->login.service.size) {
+        error.message = find_service_error(&options->login.service);
+        error.option = HM_SITE_OPTION_LOGIN;
+    }
+    const struct hm_site_options headers = {.headers = options->headers,
+                                            .headers_count = options->headers_count};
+    if (!error.message && hm_site_options_measure(&headers) > SITE_HEADERS_BYTES_MAX) {
+        error = (struct hm_option_error){"the headers are limited to 4,096 bytes",
+                                         HM_SITE_OPTION_HEADERS, options->headers_count - 1};
+    }
+    return error;
+}
+
+static void check_options(struct hm_site_error *error, enum hm_site_field field, uint32_t item,
+                          const struct hm_site_options *options)
+{
+    const struct hm_option_error found = find_options_error(options);
+    if (found.message && !error->message) {
+        *error = (struct hm_site_error){field, item, found.message, found.option, found.header};
+    }
+}
+
 bool hm_site_declaration_is_valid(const struct hm_site_declaration *site,
                                   struct hm_site_error *error)
 {
@@ -173,6 +219,7 @@ bool hm_site_declaration_is_valid(const struct hm_site_declaration *site,
     note_error(error, HM_SITE_FIELD_NAME, 0, find_name_error(site->name));
     note_error(error, HM_SITE_FIELD_SERVICE, 0, find_service_error(&site->service));
     note_error(error, HM_SITE_FIELD_ALLOW, 0, find_allow_error(site->allow));
+    check_options(error, HM_SITE_FIELD_OPTIONS, 0, &site->options);
     for (uint32_t i = 0; i < site->redirects_count && !error->message; i++) {
         note_error(error, HM_SITE_FIELD_REDIRECTS, i, find_redirect_error(site, i));
     }
@@ -181,6 +228,8 @@ bool hm_site_declaration_is_valid(const struct hm_site_declaration *site,
         note_error(error, HM_SITE_FIELD_ROUTE_PREFIX, i, find_prefix_error(site, i));
         note_error(error, HM_SITE_FIELD_ROUTE_SERVICE, i, find_target_error(site, route));
         note_error(error, HM_SITE_FIELD_ROUTE_ALLOW, i, find_route_allow_error(route));
+        note_error(error, HM_SITE_FIELD_ROUTE_REDIRECT, i, hm_site_redirect_find_error(route));
+        check_options(error, HM_SITE_FIELD_ROUTE_OPTIONS, i, &route->options);
         note_error(error, HM_SITE_FIELD_ROUTES, i, find_size_error(site, i));
     }
     return error->message == NULL;
@@ -268,7 +317,8 @@ const char *hm_site_source_name(unsigned source)
 
 static bool fits_release_1_3(const struct hm_site_declaration *site)
 {
-    return !HM_FIND(site->routes, site->routes_count, route, route->omits_allow);
+    return !hm_site_has_options(site) &&
+           !HM_FIND(site->routes, site->routes_count, route, route->omits_allow);
 }
 
 void hm_declared_name_encode(const struct hm_declared_name *name, struct hm_buf *out)

@@ -3,10 +3,10 @@
  * new feature level.
  *
  * A route with an empty service selects no backend. With an allowlist, such a route adds a
- * restriction. Otherwise it is an exemption from the shorter routes that have no service. */
+ * restriction. With `any`, it is an exemption from the shorter routes that have no service. */
 #pragma once
 
-#include "core/service/tags.h"
+#include "core/service/site_options.h"
 
 /* core/state/declared_sites.h describes the records. */
 #define HM_SCOPE_SITES     "control.sites"
@@ -21,12 +21,18 @@ enum hm_site_field {
     HM_SITE_FIELD_ROUTE_PREFIX,
     HM_SITE_FIELD_ROUTE_SERVICE,
     HM_SITE_FIELD_ROUTE_ALLOW,
+    HM_SITE_FIELD_ROUTE_REDIRECT,
+    HM_SITE_FIELD_OPTIONS,
+    HM_SITE_FIELD_ROUTE_OPTIONS,
 };
 
 struct hm_site_error {
     enum hm_site_field field;
     uint32_t item;       /* the position in the field's list; 0 for the other fields */
     const char *message; /* static; names neither the site nor the value */
+    /* For the fields of options; see struct hm_option_error. */
+    enum hm_site_option option;
+    uint32_t header;
 };
 
 /* Returns true if the declaration is valid. Otherwise sets `error` to the first error. All names
@@ -55,6 +61,17 @@ static inline bool hm_site_route_has_allowlist(const struct hm_declared_route *r
     return !route->omits_allow && !hm_site_allow_is_public(route->allow);
 }
 
+/* Returns the clients that a site admits to the upstreams with service= and to the streams of its
+ * service, in the format of the field `allow`. Those cannot ask for a login. */
+static inline struct hm_bytes hm_site_service_allow(const struct hm_site_declaration *site)
+{
+    return hm_site_options_login(&site->options) ? hm_bytes_of_text("") : site->allow;
+}
+
+/* Returns true if `route` has `strip`, and so would offer every page of the site's own service
+ * without the site's login. */
+bool hm_site_route_evades_login(const struct hm_site_declaration *site,
+                                const struct hm_declared_route *route);
 /* Returns true if the allowlist of `route` does not apply to the paths of `nested`. */
 bool hm_site_route_lifts_allowlist(const struct hm_declared_route *nested,
                                    const struct hm_declared_route *route);

@@ -102,7 +102,8 @@ void hm_site_use_write_key(const struct hm_name *service, enum hm_site_use use,
 {
     static const char *const words[] = {[HM_SITE_USE_SITE] = " site ",
                                         [HM_SITE_USE_REDIRECT] = " redirect ",
-                                        [HM_SITE_USE_ROUTE] = " route "};
+                                        [HM_SITE_USE_ROUTE] = " route ",
+                                        [HM_SITE_USE_LOGIN] = " login "};
     const struct hm_name lower = hm_name_lower(service);
     hm_buf_append_text(out, lower.text);
     hm_buf_append_text(out, words[use]);

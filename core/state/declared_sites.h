@@ -40,9 +40,10 @@ struct hm_name hm_site_owner_of(const struct hm_records *records, struct hm_byte
 /* ---- services ---- */
 
 enum hm_site_use {
-    HM_SITE_USE_SITE,     /* the site's own service; the record's value is the field `allow` */
+    HM_SITE_USE_SITE,     /* the site's own service; the value is hm_site_service_allow */
     HM_SITE_USE_REDIRECT, /* the service of the redirect's target */
-    HM_SITE_USE_ROUTE,
+    HM_SITE_USE_ROUTE,    /* also for a login, which selects instances like a route */
+    HM_SITE_USE_LOGIN,
 };
 
 /* Appends a key of HM_SCOPE_SITE_USES. */

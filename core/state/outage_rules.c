@@ -37,7 +37,8 @@ static void update_deployed(const struct hm_state *state, const struct hm_name *
     const struct hm_records *records = &state->view.records;
     const struct hm_record *deployed = find_service(state, HM_SCOPE_DEPLOYED_SERVICES, service);
     struct hm_range sites = hm_site_uses_of(records, service, HM_SITE_USE_SITE);
-    if (sites.first == sites.end) {
+    struct hm_range logins = hm_site_uses_of(records, service, HM_SITE_USE_LOGIN);
+    if (sites.first == sites.end && logins.first == logins.end) {
         hm_change_batch_delete(batch, deployed);
         return;
     }

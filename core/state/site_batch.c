@@ -117,9 +117,11 @@ static bool add_new_names(struct hm_site_batch *batch, struct hm_site_declaratio
     add_name(batch, site.name, HM_SITE_DECLARE, position)->after.site = site;
     HM_EACH(site.redirects, site.redirects_count, redirect) {
         add_name(batch, redirect->name, HM_SITE_DECLARE, position)->after =
-            (struct hm_declared_name){
-                .site = {.name = redirect->name, .service = site.service, .allow = site.allow},
-                .target = site.name};
+            (struct hm_declared_name){.site = {.name = redirect->name,
+                                               .service = site.service,
+                                               .allow = site.allow,
+                                               .options = site.options},
+                                      .target = site.name};
     }
     return true;
 }

@@ -13,7 +13,7 @@
 /* The scopes that the first declaration may create, and those that the core may still need. */
 #define FREE_SCOPES_MIN 16u
 
-_Static_assert(3 + 2 * (1 + HM_SITE_ROUTES_MAX) <= EVENT_CHANGES_MAX,
+_Static_assert(3 + 2 * 3 * (1 + HM_SITE_ROUTES_MAX) <= EVENT_CHANGES_MAX,
                "the changes of one name fit into an event");
 
 /* The changes of records that a batch requires. They do not point into the state. */
@@ -76,7 +76,7 @@ static void add_use(struct hm_records *uses, const struct hm_site_declaration *s
     hm_site_use_write_key(service, use, site->name, &key);
     struct hm_record record = {.scope = hm_name_of(HM_SCOPE_SITE_USES), .key = hm_buf_view(&key)};
     if (use == HM_SITE_USE_SITE) {
-        record.value = site->allow;
+        record.value = hm_site_service_allow(site);
     }
     hm_records_load(uses, &record);
 }
@@ -89,6 +89,11 @@ static void collect_uses(struct hm_records *uses, const struct hm_declared_name 
             name->target.size ? HM_SITE_USE_REDIRECT : HM_SITE_USE_SITE);
     HM_EACH(site->routes, site->routes_count, route) {
         add_use(uses, site, &route->service, HM_SITE_USE_ROUTE);
+    }
+    const struct hm_site_login *login;
+    for (size_t cursor = 0; !name->target.size && (login = hm_site_next_login(site, &cursor));) {
+        add_use(uses, site, &login->service, HM_SITE_USE_ROUTE);
+        add_use(uses, site, &login->service, HM_SITE_USE_LOGIN);
     }
 }
 

@@ -25,7 +25,7 @@
 
 /* A request to the role `control`, without a body. Returns the line
  * "SITE SERVICE (unavailable) route=/PREFIX=TARGET" for each unavailable target of a declared
- * route, up to a limit. */
+ * route, up to a limit. For a login service, the last word is "login=TARGET". */
 #define HM_BROKEN_ROUTES_REQUEST      19u
 #define HM_DECLARED_ROUTE_UNAVAILABLE "(unavailable)"
 /* The reply ends with the line "SCOPE KEY" for each expired outage (core/state/outage_records.h).
@@ -33,7 +33,11 @@
 
 /* The numbers 20 to 22 were requests of release 1.3, and must not be reused. */
 
-/* A request to the role `nginx`. Returns one warning on each line for the virtual hosts and routes
- * that bypass a login of that nginx. A service in the body selects the warnings that concern the
- * service. Without a body, the reply also has the declared sites that a `server` block hides. */
-#define HM_LOGIN_REVIEW_REQUEST 56u
+/* A request to the role `control`, without a body. If a site has a login, returns the line
+ * "NODE FILE:LINE" for each nginx node with a server that cannot check logins. */
+#define HM_LOGIN_LOCATIONS_REQUEST 25u
+
+/* A request to the role `nginx`, without a body. Returns one warning on each line for the declared
+ * sites that a `server` block of that nginx hides. Release 1.3 may send a body, and then gets an
+ * empty reply. */
+#define HM_HIDDEN_SITES_REQUEST 56u

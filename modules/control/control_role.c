@@ -11,6 +11,7 @@
 #include "core/wire/traffic_requests.h"
 #include "modules/control/control_settings.h"
 #include "modules/control/declared_sites/announcement_review.h"
+#include "modules/control/declared_sites/login_support.h"
 #include "modules/control/declared_sites/site_listing.h"
 #include "modules/control/declared_sites/site_requests.h"
 #include "modules/control/declared_sites/site_review.h"
@@ -46,6 +47,7 @@ static const struct hm_request_type request_types[] = {
     {HM_ANNOUNCEMENT_REVIEW_REQUEST, "review announcement", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_INHERITED_ROUTES_REQUEST, "list inherited routes", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_REPLACEMENT_REVIEW_REQUEST, "review replacement", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_LOGIN_LOCATIONS_REQUEST, "review login locations", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_BROKEN_ROUTES_REQUEST, "list broken routes", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SETTING_REVIEW_REQUEST, "review settings", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     /* The handler applies HM_ACCESS_COMMAND, and also admits the role http. */
@@ -129,6 +131,9 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
         break;
     case HM_SHARED_PORTS_REQUEST:
         handle_with_state(ctx, request, hm_shared_ports_on_request);
+        break;
+    case HM_LOGIN_LOCATIONS_REQUEST:
+        handle_with_state(ctx, request, hm_login_support_on_request);
         break;
     case HM_ANNOUNCEMENT_REVIEW_REQUEST:
     case HM_INHERITED_ROUTES_REQUEST:

@@ -14,6 +14,7 @@ module = {
     'declared_sites/broken_routes.c',
     'declared_sites/compared_sites.c',
     'declared_sites/effect_text.c',
+    'declared_sites/login_support.c',
     'declared_sites/page_comparison.c',
     'declared_sites/site_command.c',
     'declared_sites/site_comparison.c',

@@ -57,8 +57,11 @@ static void add_sites(struct review *review, const struct hm_service *service)
     unsigned required = hm_tags_required_traits(service->tags, service->tags_count);
     review->work += 1 + service->vhosts_count;
     HM_EACH(service->vhosts, service->vhosts_count, site) {
-        unsigned traits = required | hm_site_traits_of(hm_module_records(review->ctx), site->name);
-        if (traits & HM_SITE_RESTRICTED) {
+        HM_LOCAL(hm_arena, arena);
+        const struct hm_name_rules rules = hm_site_rules_of(
+            hm_module_records(review->ctx), site->name, &(struct hm_name){0}, &arena);
+        if (required & HM_SITE_RESTRICTED ||
+            !hm_site_allow_is_public(hm_site_service_allow(&rules.site))) {
             review->current->has_restricted_site = true;
         } else {
             review->current->has_public_site = true;

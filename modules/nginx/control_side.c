@@ -67,6 +67,7 @@ static void describe_rules(const struct hm_site_declaration *site, struct hm_buf
 {
     hm_buf_printf(out, "declared for service %s,", site->service.text);
     describe_allow(site->allow, out);
+    hm_site_options_describe(&site->options, ", ", out);
     HM_EACH(site->routes, site->routes_count, route) {
         hm_buf_printf(out, "; %.*s%s%s%s", HM_TEXT(route->prefix),
                       route->service.size ? " -> " : "", route->service.text,
@@ -74,6 +75,10 @@ static void describe_rules(const struct hm_site_declaration *site, struct hm_buf
         if (!route->omits_allow) {
             describe_allow(route->allow, out);
         }
+        if (route->redirect.size) {
+            hm_buf_printf(out, " redirect to %.*s", HM_TEXT(route->redirect));
+        }
+        hm_site_options_describe(&route->options, ", ", out);
     }
 }
 

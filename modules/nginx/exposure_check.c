@@ -87,14 +87,16 @@ static void add_declaration(json_t *services, const struct hm_site_declaration *
     const char *protection = NULL;
     if (!hm_site_allow_is_public(site->allow)) {
         protection = "the IP allowlist";
+    } else if (hm_site_options_login(&site->options)) {
+        protection = "the login";
     } else if (has_certificate(certificates, site->name)) {
         protection = "HTTPS";
     }
     set_protection(services, &site->service, protection, site->name);
     HM_EACH(site->routes, site->routes_count, route) {
+        const char *own = hm_site_options_login(&route->options) ? "the login" : protection;
         set_protection(services, route->service.size ? &route->service : &site->service,
-                       hm_site_route_has_allowlist(route) ? "the IP allowlist" : protection,
-                       site->name);
+                       hm_site_route_has_allowlist(route) ? "the IP allowlist" : own, site->name);
     }
 }
 

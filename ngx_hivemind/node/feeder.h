@@ -29,7 +29,6 @@ struct hm_feeder_config {
     bool certificates;                 /* a server uses the cluster's certificates */
     /* The local configuration items that this node publishes (local_config.h). */
     struct hm_bytes local_items;
-    struct hm_bytes login_servers;  /* see login_servers.h; borrowed */
     struct hm_bytes hiding_servers; /* see hiding_servers.h; borrowed */
     struct hm_bytes public_address; /* the address for public sites, as text; empty: none */
 };

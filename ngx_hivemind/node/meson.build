@@ -2,7 +2,6 @@
 nginx_node_lib = static_library('hm_ngx_node',
   'config_comparison.c',
   'hidden_sites.c',
-  'login_review.c',
   'node_feeder.c',
   'site_list.c',
   'traffic_report.c',

@@ -14,7 +14,6 @@
 #include "ngx_hivemind/node/config_comparison.h"
 #include "ngx_hivemind/node/feeder.h"
 #include "ngx_hivemind/node/hidden_sites.h"
-#include "ngx_hivemind/node/login_review.h"
 #include "ngx_hivemind/node/site_list.h"
 #include "ngx_hivemind/node/traffic_report.h"
 #include "ngx_hivemind/routing/route_builder.h"
@@ -70,7 +69,6 @@ struct hm_feeder {
     hm_ms next_tick_at;
     /* The local configuration items that this node publishes (local_config.h). */
     struct own_record local_items;
-    struct hm_bytes login_servers;
     struct hm_bytes hiding_servers;
     struct own_record public_address;
     struct hm_route_builder builder;   /* changes of the catalog that are not in the table yet */
@@ -290,11 +288,8 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
         hm_module_reply(ctx, request->token, &reply);
         return;
     }
-    if (request->number == HM_LOGIN_REVIEW_REQUEST) {
+    if (request->number == HM_HIDDEN_SITES_REQUEST) {
         HM_LOCAL(hm_buf, warnings);
-        publish_routes(only);
-        hm_login_review_append(hm_module_records(ctx), only->sink.writer->table,
-                               only->login_servers, request->body, &warnings);
         if (request->body.size == 0) {
             hm_hidden_sites_append(hm_module_records(ctx), only->hiding_servers, &warnings);
         }
@@ -439,7 +434,7 @@ static const struct hm_request_type requests[] = {
     {HM_NGINX_REQUEST_SPLIT, "confirm split", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_POSITION, "confirm position", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_TRAFFIC, "report traffic", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
-    {HM_LOGIN_REVIEW_REQUEST, "review logins", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_HIDDEN_SITES_REQUEST, "list hidden sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_DIFFERENCES, "list differences", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
@@ -556,7 +551,6 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     feeder->modules[0] = &role;
     feeder->counts = config->counts;
     feeder->local_items = (struct own_record){HM_LOCAL_CONFIG_SCOPE, config->local_items};
-    feeder->login_servers = config->login_servers;
     feeder->hiding_servers = config->hiding_servers;
     feeder->public_address = (struct own_record){HM_NGINX_SCOPE_PUBLIC, config->public_address};
     feeder->https.writer = sink->certificates;

@@ -2,6 +2,7 @@
 
 #include "core/base/words.h"
 
+#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
@@ -64,4 +65,46 @@ bool hm_forwarded_parse_address(struct hm_bytes text, struct hm_addr *out)
 bool hm_forwarded_is_https(struct hm_bytes scheme)
 {
     return equals_ignoring_case(scheme, "https");
+}
+
+/* A final '*' in `pattern` matches any rest. */
+static bool matches_header(struct hm_bytes name, const char *pattern)
+{
+    for (size_t i = 0; i < name.size && *pattern != '*'; i++, pattern++) {
+        int byte = name.data[i] < 0x80 && isalnum(name.data[i]) ? tolower(name.data[i]) : '-';
+        if (byte != *pattern) {
+            return false;
+        }
+    }
+    return *pattern == '*' || *pattern == '\0';
+}
+
+bool hm_forwarded_may_carry_identity(struct hm_bytes name)
+{
+    static const char *const patterns[] = {"forwarded",
+                                           "remote-*",
+                                           "x-auth-request-*",
+                                           "x-authentik-*",
+                                           "x-email",
+                                           "x-forwarded-access-token",
+                                           "x-forwarded-email",
+                                           "x-forwarded-groups",
+                                           "x-forwarded-host",
+                                           "x-forwarded-method",
+                                           "x-forwarded-preferred-username",
+                                           "x-forwarded-uri",
+                                           "x-forwarded-user",
+                                           "x-original-uri",
+                                           "x-original-url",
+                                           "x-real-ip",
+                                           "x-remote-user",
+                                           "x-rewrite-url",
+                                           "x-user",
+                                           "x-webauth-user"};
+    for (size_t i = 0; i < HM_COUNT(patterns); i++) {
+        if (matches_header(name, patterns[i])) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -25,3 +25,8 @@ bool hm_forwarded_parse_address(struct hm_bytes text, struct hm_addr *out);
 
 /* Returns true if `scheme` is "https" in any letter case. */
 bool hm_forwarded_is_https(struct hm_bytes scheme);
+
+/* Returns true if an application may take the user, or the page that a login has checked, from the
+ * request header with this name. As in CGI, letter case is ignored, and all punctuation is equal.
+ */
+bool hm_forwarded_may_carry_identity(struct hm_bytes name);

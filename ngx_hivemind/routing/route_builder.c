@@ -242,10 +242,11 @@ static bool add_listed_allowlists(struct service *service, const struct hm_servi
         HM_LOCAL(hm_arena, arena);
         const struct hm_name_rules rules = hm_name_rules_find(find_declaration, service->batch,
                                                               vhost->name, &config->name, &arena);
-        if (rules.traits & HM_SITE_RESTRICTED &&
+        const struct hm_bytes allow = hm_site_service_allow(&rules.site);
+        if (!hm_site_allow_is_public(allow) &&
             !belongs_to_other_service(service->batch, vhost->name, &config->name)) {
-            hm_rules_draft_add_allow(&service->rules, rules.site.allow);
-            has_allowlist = true;
+            hm_rules_draft_add_allow(&service->rules, allow);
+            has_allowlist |= (rules.traits & HM_SITE_RESTRICTED) != 0;
         }
     }
     return has_allowlist;

@@ -3,6 +3,8 @@
 #include "core/base/words.h"
 #include "core/conf/networks.h"
 
+#include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* The first line in the rules of a name. Release 1.3 omits it if the rules come from tags. */
@@ -10,12 +12,18 @@
 #define ALLOWLIST "\nonly="     /* NETWORKS; a client must match every such line */
 #define REDIRECT  "\nredirect=" /* NAME */
 /* The lines of one route are consecutive. */
-#define ROUTE       "\nroute="                 /* PREFIX=SERVICE */
-#define EXEMPTION   "\nexempt="                /* PREFIX */
-#define STRIP       "\nhivemind.strip-prefix=" /* PREFIX */
-#define RESTRICTION "\nrestrict="              /* PREFIX NETWORKS */
-/* The NETWORKS of a route without `allow`. To release 1.3, this invalid list denies all clients. */
+#define ROUTE          "\nroute="                 /* PREFIX=SERVICE */
+#define EXEMPTION      "\nexempt="                /* PREFIX */
+#define STRIP          "\nhivemind.strip-prefix=" /* PREFIX */
+#define RESTRICTION    "\nrestrict="              /* PREFIX NETWORKS */
+#define ROUTE_REDIRECT "\nmoved="                 /* TARGET */
+/* The NETWORKS of a route without `allow`. */
 #define OMITTED_ALLOW "omitted"
+/* These lines belong to the preceding route, or to the site if no route precedes them. */
+#define LOGIN     "\nlogin="   /* SERVICE PATH SIGN_IN, or nothing for `none` */
+#define HEADER    "\nheader="  /* NAME:VALUE */
+#define BODY_SIZE "\nbody="    /* BYTES */
+#define TIMEOUT   "\ntimeout=" /* MILLISECONDS */
 
 /* The space for the allowlists of a service. */
 #define LISTS_BYTES_MAX 3584u
@@ -25,6 +33,28 @@ _Static_assert(LISTS_BYTES_MAX + 512 + HM_SITE_SETTINGS_MAX * (1 + HM_TAG_BYTES_
                "the rules of a service fit");
 
 /* ---- the rules of a name ---- */
+
+static void write_options(const struct hm_site_options *options, struct hm_buf *out)
+{
+    const struct hm_site_login *login = hm_site_options_login(options);
+    if (options->states_login) {
+        hm_buf_append_text(out, LOGIN);
+    }
+    if (login) {
+        hm_buf_printf(out, "%s %.*s ", login->service.text, HM_TEXT(login->path));
+        hm_buf_append(out, login->sign_in.data, login->sign_in.size);
+    }
+    HM_EACH(options->headers, options->headers_count, header) {
+        hm_buf_printf(out, HEADER "%.*s:", HM_TEXT(header->name));
+        hm_buf_append(out, header->value.data, header->value.size);
+    }
+    if (options->states_body_size) {
+        hm_buf_printf(out, BODY_SIZE "%" PRIu64, options->body_bytes_max);
+    }
+    if (options->timeout_ms) {
+        hm_buf_printf(out, TIMEOUT "%" PRIu32, options->timeout_ms);
+    }
+}
 
 static void write_route(const struct hm_declared_route *route, struct hm_buf *out)
 {
@@ -43,13 +73,18 @@ static void write_route(const struct hm_declared_route *route, struct hm_buf *ou
         hm_buf_printf(out, RESTRICTION "%.*s ", HM_TEXT(route->prefix));
         hm_buf_append(out, route->allow.data, route->allow.size);
     }
+    if (route->redirect.size) {
+        hm_buf_printf(out, ROUTE_REDIRECT "%.*s", HM_TEXT(route->redirect));
+    }
+    write_options(&route->options, out);
 }
 
 void hm_rules_write_name(const struct hm_name_rules *rules, struct hm_buf *out)
 {
     const struct hm_site_declaration *site = &rules->site;
     bool is_public = hm_site_allow_is_public(site->allow);
-    if (is_public && site->routes_count == 0 && rules->target.size == 0) {
+    if (is_public && site->routes_count == 0 && rules->target.size == 0 &&
+        hm_site_options_are_empty(&site->options)) {
         return; /* workers skip all checks while no route of the table has rules */
     }
     hm_buf_append_text(out, DECLARED);
@@ -57,6 +92,7 @@ void hm_rules_write_name(const struct hm_name_rules *rules, struct hm_buf *out)
         hm_buf_append_text(out, ALLOWLIST);
         hm_buf_append(out, site->allow.data, site->allow.size);
     }
+    write_options(&site->options, out);
     HM_EACH(site->routes, site->routes_count, route) {
         write_route(route, out);
     }
@@ -167,6 +203,60 @@ static struct hm_declared_route *split_route(struct hm_site *site, struct hm_byt
     return obtain_route(site, prefix);
 }
 
+static bool parse_login(struct hm_site *site, struct hm_bytes value, struct hm_site_options *out)
+{
+    out->states_login = site->states_login = true;
+    if (value.size == 0) {
+        return true;
+    }
+    site->has_login = true;
+    bool has_service = hm_text_name(&value, &out->login.service);
+    out->login.path = hm_text_word(&value);
+    out->login.sign_in = hm_text_word(&value);
+    return has_service && out->login.path.size;
+}
+
+static bool parse_header(struct hm_site *site, struct hm_bytes value, struct hm_site_options *out)
+{
+    const uint8_t *colon = memchr(value.data, ':', value.size);
+    if (!colon || out->headers_count == HM_SITE_HEADERS_MAX) {
+        return false;
+    }
+    if (out->headers_count++ == 0) {
+        out->headers = &site->headers[site->header_count];
+    }
+    size_t name_size = (size_t)(colon - value.data);
+    site->headers[site->header_count++] = (struct hm_response_header){
+        {value.data, name_size}, {colon + 1, value.size - name_size - 1}};
+    return true;
+}
+
+/* Like parse_line, for the lines of the five keys. Ignores other lines. */
+static bool parse_option(struct hm_site *site, struct hm_bytes line)
+{
+    uint32_t count = site->declaration.routes_count;
+    struct hm_site_options *options =
+        count ? &site->routes[count - 1].options : &site->declaration.options;
+    struct hm_bytes value;
+    bool is_valid = true;
+    if (read_value(line, LOGIN, &value)) {
+        is_valid = parse_login(site, value, options);
+    } else if (read_value(line, HEADER, &value)) {
+        is_valid = parse_header(site, value, options);
+    } else if (read_value(line, BODY_SIZE, &value)) {
+        options->states_body_size = true;
+        options->body_bytes_max = strtoull((const char *)value.data, NULL, 10) & INT64_MAX;
+    } else if (read_value(line, TIMEOUT, &value)) {
+        options->timeout_ms = (uint32_t)strtoul((const char *)value.data, NULL, 10);
+    } else if (count && read_value(line, ROUTE_REDIRECT, &value)) {
+        site->routes[count - 1].redirect = value;
+    } else {
+        return true;
+    }
+    site->has_options = true;
+    return is_valid;
+}
+
 /* `line` begins with its newline. Returns false if the line is malformed. */
 static bool parse_line(struct hm_site *site, struct hm_bytes line)
 {
@@ -194,6 +284,8 @@ static bool parse_line(struct hm_site *site, struct hm_bytes line)
         return obtain_route(site, value) != NULL;
     } else if (read_value(line, REDIRECT, &value)) {
         site->target = value;
+    } else {
+        return parse_option(site, line);
     }
     return true;
 }
@@ -204,6 +296,11 @@ static void clear_parsed_rules(struct hm_site *site)
     site->declaration.routes_count = 0;
     site->target = (struct hm_bytes){0};
     site->is_closed = site->strips = false;
+    if (site->has_options) {
+        site->declaration.options = (struct hm_site_options){0};
+        site->has_options = site->has_login = site->states_login = false;
+        site->header_count = 0;
+    }
 }
 
 static void parse_rules(struct hm_site *site)

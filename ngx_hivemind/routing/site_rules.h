@@ -17,12 +17,12 @@
 #define HM_RULE_UNLISTED_HTTPS "unlisted-https"
 
 /* The space for the rules of a name or a service. */
-#define HM_SITE_RULES_BYTES 16384u
+#define HM_SITE_RULES_BYTES 24576u
 
 /* ---- the node ---- */
 
 /* Writes the rules of a name to an empty buffer. They fit into HM_SITE_RULES_BYTES. A public name
- * without routes or a redirect has no text. */
+ * without routes, options or a redirect has no text. */
 void hm_rules_write_name(const struct hm_name_rules *rules, struct hm_buf *out);
 
 /* Accumulates the rules of a service. Zero-initialize, and set `split`. */
@@ -34,8 +34,8 @@ struct hm_rules_draft {
     struct hm_buf text;
 };
 
-/* Adds the field `allow` of one of the service's names, which the draft borrows. If the list is
- * invalid or does not fit, the service denies all clients. */
+/* Adds the hm_site_service_allow of one of the service's names, which the draft borrows. If the
+ * list is invalid or does not fit, the service denies all clients. */
 void hm_rules_draft_add_allow(struct hm_rules_draft *draft, struct hm_bytes allow);
 /* Adds the settings of an instance. */
 void hm_rules_draft_add_instance(struct hm_rules_draft *draft, const struct hm_service *instance);
@@ -51,11 +51,15 @@ struct hm_site {
     /* HM_NOT_FOUND: there is no such route. HM_BUSY: the table cannot be read. The site has no
      * service and no rules then. */
     enum hm_status status;
-    uint32_t number; /* the site's id from hm_route_site */
-    unsigned traits; /* enum hm_site_trait */
-    bool is_closed;  /* an allowlist applies to all paths, or the table cannot be read */
-    bool strips;     /* a route removes its prefix */
-    /* Only the service and the routes are set; see hm_site_next_allowlist. */
+    uint32_t number;       /* the site's id from hm_route_site */
+    unsigned traits;       /* enum hm_site_trait */
+    bool is_closed;        /* an allowlist applies to all paths, or the table cannot be read */
+    bool strips;           /* a route removes its prefix */
+    bool has_options;      /* see hm_site_has_options; the next three fields are zero otherwise */
+    bool has_login;        /* some path needs a login */
+    bool states_login;     /* the site or a route has the key `login`, which may be `none` */
+    uint32_t header_count; /* the used part of `headers` */
+    /* Only the service, the routes and the options are set; see hm_site_next_allowlist. */
     struct hm_site_declaration declaration;
     struct hm_bytes target; /* the site to which the name redirects, or empty */
     /* The cache key. */
@@ -64,6 +68,7 @@ struct hm_site {
     size_t name_size;
     uint8_t name[HM_TABLE_VHOST_MAX];
     struct hm_declared_route routes[HM_SITE_ROUTES_MAX];
+    struct hm_response_header headers[(1 + HM_SITE_ROUTES_MAX) * HM_SITE_HEADERS_MAX];
     char rules[HM_SITE_RULES_BYTES];
 };
 

@@ -15,8 +15,8 @@
  * the endpoints; of a certificate its text. Zeros fill the last word.
  *
  * A service's route ends with its index, whose offset takes the place of a virtual host's service.
- * ENDPOINT_BEFORE and `has_other_sites` are never read. They remain because release 1.3 and this
- * release load each other's saved tables. */
+ * ENDPOINT_BEFORE and `has_other_sites` are never read. They remain because this release loads the
+ * saved table of release 1.3. */
 enum { WORD = 4 };
 
 enum route_word {

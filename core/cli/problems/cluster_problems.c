@@ -438,12 +438,13 @@ static void check_absent_service(struct report *report, json_t *seen, const stru
 static void report_drained_route(struct report *report, const struct hm_route_summary *route)
 {
     hm_problem_list_add(&report->list, HM_PROBLEM_ROUTE_DRAINED, route->service.text,
-                        "a route of %.*s points to the drained service %s", HM_TEXT(route->vhost),
+                        "a %s of %.*s points to the drained service %s",
+                        route->is_login ? "login" : "route", HM_TEXT(route->vhost),
                         route->target.text);
     set_cause(report, HM_CAUSE_DRAINED);
     track_route(report, route);
-    hm_problem_set_detail(
-        &report->list, "requests for that route get status 502 until you run `hivemind undrain`");
+    hm_problem_set_detail(&report->list,
+                          "the affected requests get status 502 until you run `hivemind undrain`");
     hm_problem_set_command(&report->list, NULL, "hivemind services %s", route->target.text);
 }
 
@@ -457,12 +458,13 @@ static void check_route(struct report *report, json_t *seen, const struct hm_rou
         return;
     }
     hm_problem_list_add(&report->list, HM_PROBLEM_ROUTE_BROKEN, route->service.text,
-                        "a route of %.*s points to the unknown service %s", HM_TEXT(route->vhost),
+                        "a %s of %.*s points to the unknown service %s",
+                        route->is_login ? "login" : "route", HM_TEXT(route->vhost),
                         route->target.text);
     set_cause(report, HM_CAUSE_NO_INSTANCE);
     track_route(report, route);
     hm_problem_set_detail(&report->list,
-                          "requests for that route get status 502. Register %s, or correct the "
+                          "the affected requests get status 502. Register %s, or correct the "
                           "declaration with `hivemind site apply`",
                           route->target.text);
     hm_problem_set_command(&report->list, NULL, "hivemind services");

@@ -59,6 +59,7 @@ static void add_route(struct hm_service_survey *survey, struct hm_bytes line)
         return;
     }
     struct hm_bytes text = hm_text_word(&line);
+    route.is_login = hm_bytes_has_prefix(text, hm_bytes_of_text("login="));
     const uint8_t *equals = text.size ? memrchr(text.data, '=', text.size) : NULL;
     if (equals &&
         hm_name_set(&route.target, (const char *)equals + 1,

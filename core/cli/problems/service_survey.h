@@ -29,6 +29,7 @@ struct hm_route_summary {
     struct hm_name target;
     struct hm_name service; /* of the site */
     struct hm_bytes vhost;
+    bool is_login; /* `target` is a login service of the site */
 };
 
 /* A zeroed struct is a valid empty survey. */

@@ -30,18 +30,21 @@ static bool find_served_rules(const struct hm_records *records, const struct hm_
                                   hm_tags_required_traits(instance->tags, instance->tags_count));
 }
 
-/* Returns true if an allowlist restricts the name, or a path that its own service receives. */
+/* Returns true if an allowlist or a login restricts the name, or a path that its own service
+ * receives. */
 static bool restricts_own_service(const struct hm_name_rules *rules)
 {
     const struct hm_site_declaration *site = &rules->site;
     HM_EACH(site->routes, site->routes_count, route) {
         const struct hm_name *service =
             hm_site_service_of(site, hm_site_find_route(site, route->prefix));
-        if (hm_site_route_has_allowlist(route) && hm_name_equal(service, &site->service)) {
+        bool restricts =
+            hm_site_route_has_allowlist(route) || hm_site_options_login(&route->options);
+        if (restricts && hm_name_equal(service, &site->service)) {
             return true;
         }
     }
-    return rules->target.size == 0 && (rules->traits & HM_SITE_RESTRICTED);
+    return rules->target.size == 0 && !hm_site_allow_is_public(hm_site_service_allow(site));
 }
 
 static void review_names(const struct hm_records *records, const struct hm_service *instance,
@@ -69,7 +72,7 @@ static void review_names(const struct hm_records *records, const struct hm_servi
     if (restricted.size && undeclared.size) {
         hm_buf_printf(out,
                       "%.*s is not declared, so it is public, and reaches this instance without "
-                      "the allowlists of %.*s. Declare the name in the site file, or omit it\n",
+                      "the restrictions of %.*s. Declare the name in the site file, or omit it\n",
                       HM_TEXT(undeclared), HM_TEXT(restricted));
     }
 }

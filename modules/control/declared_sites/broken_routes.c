@@ -7,7 +7,7 @@
 
 #define LINES_BYTES_MAX (128u << 10)
 
-/* Appends a route of the site to `target`, or returns false if no route is affected. */
+/* Appends a route or login of the site to `target`, or returns false if there is none. */
 static bool add_route(const struct hm_module_ctx *ctx, struct hm_bytes name,
                       const struct hm_name *target, struct hm_buf *out)
 {
@@ -24,6 +24,14 @@ static bool add_route(const struct hm_module_ctx *ctx, struct hm_bytes name,
         if (hm_name_equal(&route->service, target)) {
             hm_buf_printf(out, "%.*s %s " HM_DECLARED_ROUTE_UNAVAILABLE " route=%.*s=%s\n",
                           HM_TEXT(name), owner.text, HM_TEXT(route->prefix), target->text);
+            return true;
+        }
+    }
+    const struct hm_site_login *login;
+    for (size_t cursor = 0; (login = hm_site_next_login(&declared.site, &cursor));) {
+        if (hm_name_equal(&login->service, target)) {
+            hm_buf_printf(out, "%.*s %s " HM_DECLARED_ROUTE_UNAVAILABLE " login=%s\n",
+                          HM_TEXT(name), owner.text, target->text);
             return true;
         }
     }

@@ -156,6 +156,10 @@ static void add_subject(struct hm_compared_sites *sites, struct hm_bytes name)
                 add_use(sites, subject, &rules->site.routes[i].service);
             }
         }
+        const struct hm_site_login *login;
+        for (size_t cursor = 0; rules && (login = hm_site_next_login(&rules->site, &cursor));) {
+            add_use(sites, subject, &login->service);
+        }
     }
 }
 
@@ -354,6 +358,26 @@ void hm_compared_sites_fini(struct hm_compared_sites *sites)
     }
     hm_text_map_fini(&sites->services);
     hm_text_map_fini(&sites->names);
+}
+
+bool hm_compared_sites_can_log_in(struct hm_compared_sites *sites, enum hm_compared_side side,
+                                  const struct hm_site_location *location)
+{
+    const struct hm_site_login *login = location->path.audience.login;
+    if (!login) {
+        return true;
+    }
+    const struct hm_compared_service *service =
+        hm_text_map_find(&sites->services, hm_name_bytes(&login->service));
+    const struct hm_destination destination = hm_destination_of_route(location->rules->traits);
+    for (size_t i = 0; service && i < service->groups.count; i++) {
+        const struct hm_instance_group *group = service->groups.entries[i].value;
+        sites->work++;
+        if (group->count && hm_instance_serves(&group->scopes[side], &destination)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- paths ---- */

@@ -34,7 +34,7 @@ struct hm_compared_name {
     size_t *instance_counts[HM_SIDES];
 };
 
-/* Returns true if the name is a site with an allowlist, and its declaration ends. */
+/* Returns true if the name is a site with an allowlist or a login, and its declaration ends. */
 bool hm_compared_name_loses_allowlist(const struct hm_compared_name *name);
 
 /* Instances of one service that serve the same names. A service without instances has one empty
@@ -84,6 +84,10 @@ struct hm_compared_name **hm_compared_sites_list_subjects(const struct hm_compar
 bool hm_instance_group_serves(const struct hm_instance_group *group,
                               const struct hm_compared_service *service,
                               const struct hm_compared_name *name, enum hm_compared_side side);
+
+/* Returns false if the location, which belongs to a subject, has a login without any instance. */
+bool hm_compared_sites_can_log_in(struct hm_compared_sites *sites, enum hm_compared_side side,
+                                  const struct hm_site_location *location);
 
 /* Resolves a path of a name. The result points into `path`. */
 struct hm_site_location hm_compared_sites_locate(struct hm_compared_sites *sites,

@@ -2,6 +2,7 @@
 
 #include "core/output/json.h"
 #include "core/service/site_advice.h"
+#include "modules/lib/sites/option_keys.h"
 #include "modules/lib/sites/site_file.h"
 
 /* The messages of one kind end after this size, so that all kinds fit into a reply. */
@@ -20,7 +21,10 @@ static void put_path(const struct hm_site_location *location, struct hm_buf *out
 
 static void put_vacancy(const struct hm_site_effect *effect, struct hm_buf *out)
 {
-    const struct hm_name *service = effect->after.path.service;
+    const struct hm_name *service = effect->vacant_service;
+    if (service != effect->after.path.service) {
+        hm_buf_printf(out, "its login needs an instance of %s, but ", service->text);
+    }
     switch (effect->vacancy) {
     case HM_SITE_VACANCY_NO_INSTANCE:
         hm_buf_printf(out,
@@ -82,6 +86,15 @@ static void describe_opening(const struct hm_site_effect *effect, struct hm_buf 
     put_path(other, out);
 }
 
+/* Adds the login of the opened page to `options`, if the page has one. */
+static void restore_login(const struct hm_site_effect *effect, struct hm_site_options *options)
+{
+    if (effect->other.path.audience.login) {
+        options->states_login = true;
+        options->login = *effect->other.path.audience.login;
+    }
+}
+
 static void put_restricting_route(const struct hm_site_effect *effect, struct hm_buf *out)
 {
     const struct hm_declared_route *existing =
@@ -92,6 +105,7 @@ static void put_restricting_route(const struct hm_site_effect *effect, struct hm
     }
     route.allow = effect->other.path.audience.allow;
     route.omits_allow = false;
+    restore_login(effect, &route.options);
     hm_site_write_route(&route, out);
 }
 
@@ -100,6 +114,9 @@ static void describe_side_effect(const struct hm_site_effect *effect, struct hm_
     const struct hm_name_rules *rules = effect->after.rules;
     bool is_whole_site = hm_text_is(effect->path, "/");
     describe_opening(effect, out);
+    if (effect->other.path.audience.login && !effect->after.path.audience.login) {
+        hm_buf_append_text(out, ". To do without the login, state `login: none`");
+    }
     hm_buf_append_text(out, ". To keep the restriction, ");
     if (rules->source.size && !is_whole_site) {
         hm_buf_printf(out, "give %.*s this route: - ", HM_TEXT(rules->source));
@@ -109,7 +126,11 @@ static void describe_side_effect(const struct hm_site_effect *effect, struct hm_
     hm_buf_printf(out, "declare this site: - {name: \"%.*s\", service: %s, ", HM_TEXT(effect->name),
                   rules->site.service.text);
     hm_site_write_allow(is_whole_site ? effect->other.path.audience.allow : rules->site.allow, out);
-    if (!is_whole_site) {
+    if (is_whole_site) {
+        struct hm_site_options options = {0};
+        restore_login(effect, &options);
+        hm_site_options_write(&options, ", ", out);
+    } else {
         hm_buf_append_text(out, ", routes: [");
         put_restricting_route(effect, out);
         hm_buf_append_text(out, "]");
@@ -127,7 +148,9 @@ static void describe_bypass(const struct hm_site_effect *effect, struct hm_buf *
 
 static void describe_deletion(const struct hm_site_effect *effect, struct hm_buf *out)
 {
-    hm_buf_printf(out, "the site %.*s is deleted, and its allowlists end", HM_TEXT(effect->name));
+    hm_buf_printf(out, "the site %.*s is deleted, and its %s end", HM_TEXT(effect->name),
+                  hm_site_has_login(&effect->before.rules->site) ? "logins and allowlists"
+                                                                 : "allowlists");
 }
 
 static void describe_incomplete(const struct hm_site_effect *, struct hm_buf *out)
@@ -144,8 +167,12 @@ static void put_location(const struct hm_site_location *location, struct hm_buf 
         hm_buf_append_text(out, "absent");
         return;
     }
+    const struct hm_declared_route *route =
+        hm_site_find_redirect(&location->rules->site, location->path.path);
     if (location->rules->target.size) {
         hm_buf_printf(out, "redirect to %.*s (", HM_TEXT(location->rules->target));
+    } else if (route) {
+        hm_buf_printf(out, "redirect to %.*s (", HM_TEXT(route->redirect));
     } else {
         hm_buf_printf(out, "%s %.*s (%zu instance%s, ", location->path.service->text,
                       HM_TEXT(location->path.backend_path), location->instance_count,

@@ -10,6 +10,7 @@ struct pages {
     /* The backend paths at which the clients of some name changed before; loaded on demand. */
     struct hm_text_map boundaries;
     bool has_boundaries;
+    bool has_login; /* some name had a login before; loaded with the boundaries */
     /* The results of search_page, because the sites of a service are often alike. */
     struct hm_text_map searches;
 };
@@ -99,6 +100,7 @@ static const struct hm_text_map *find_old_boundaries(struct pages *pages)
     struct name_cursor cursor = {0};
     while (!pages->has_boundaries && (name = next_name(pages, HM_BEFORE, &cursor))) {
         add_boundaries(pages, name, HM_BEFORE, &pages->boundaries);
+        pages->has_login |= hm_site_has_login(&name->rules[HM_BEFORE]->site);
     }
     pages->has_boundaries = true;
     return &pages->boundaries;
@@ -113,24 +115,33 @@ static bool is_stated(const struct hm_site_location *location)
 enum verdict { VERDICT_IRRELEVANT, VERDICT_EVIDENCE, VERDICT_PROOF, VERDICT_DISPROOF };
 
 /* Judges another path to the page of `subject`. The paths before the change show whether `subject`
- * opens the page, and the paths afterward whether its restriction has a bypass. */
+ * lifts one of the page's `restrictions`, and the paths afterward whether its own restrictions have
+ * a bypass. */
 static enum verdict judge_path(const struct pages *pages, enum hm_compared_side side,
                                const struct hm_site_location *subject,
-                               const struct hm_site_location *other)
+                               const struct hm_site_location *other, unsigned restrictions)
 {
     if (side == HM_BEFORE) {
-        bool was_admitted = hm_compared_sites_includes(pages->sites, other, subject);
-        return was_admitted ? VERDICT_DISPROOF : VERDICT_EVIDENCE;
+        if (hm_compared_sites_includes(pages->sites, other, subject)) {
+            return VERDICT_DISPROOF;
+        }
+        bool is_kept =
+            restrictions != HM_RESTRICTION_ALL &&
+            hm_audience_includes_by(&other->path.audience, &subject->path.audience, restrictions);
+        return is_kept ? VERDICT_IRRELEVANT : VERDICT_EVIDENCE;
     }
-    bool has_own_list = is_stated(other) && !hm_audience_is_public(&other->path.audience);
-    if (has_own_list || hm_compared_sites_includes(pages->sites, subject, other)) {
+    bool lacks_login = subject->path.audience.login && !other->path.audience.login;
+    bool has_own_restriction =
+        is_stated(other) && !hm_audience_is_public(&other->path.audience) && !lacks_login;
+    if (has_own_restriction || hm_compared_sites_includes(pages->sites, subject, other)) {
         return VERDICT_IRRELEVANT;
     }
     return VERDICT_PROOF;
 }
 
 static struct hm_site_location find_witness(const struct pages *pages, enum hm_compared_side side,
-                                            const struct hm_site_location *subject)
+                                            const struct hm_site_location *subject,
+                                            unsigned restrictions)
 {
     HM_LOCAL(hm_buf, path);
     struct hm_site_location witness = {0};
@@ -140,7 +151,7 @@ static struct hm_site_location find_witness(const struct pages *pages, enum hm_c
                                                     subject->path.backend_path, &paths, &path);) {
             const struct hm_site_location other =
                 hm_compared_sites_locate(pages->sites, name, side, hm_buf_view(&path));
-            enum verdict verdict = judge_path(pages, side, subject, &other);
+            enum verdict verdict = judge_path(pages, side, subject, &other, restrictions);
             if (verdict == VERDICT_DISPROOF) {
                 return (struct hm_site_location){0};
             }
@@ -160,15 +171,16 @@ static struct hm_site_location find_witness(const struct pages *pages, enum hm_c
 /* Returns a path that restricted the page before, unless some path admitted all clients of
  * `subject`; or a path that admits further clients afterward. Returns NULL if there is none. */
 static const struct hm_site_location *search_page(struct pages *pages, enum hm_compared_side side,
-                                                  const struct hm_site_location *subject)
+                                                  const struct hm_site_location *subject,
+                                                  unsigned restrictions)
 {
     HM_LOCAL(hm_buf, key);
-    hm_buf_printf(&key, "%d %.*s ", side, HM_TEXT(subject->path.backend_path));
+    hm_buf_printf(&key, "%d %u %.*s ", side, restrictions, HM_TEXT(subject->path.backend_path));
     hm_audience_describe(&subject->path.audience, &key);
     struct hm_site_location *witness = hm_text_map_find(&pages->searches, hm_buf_view(&key));
     if (!witness) {
         witness = hm_arena_alloc(arena_of(pages), 1, sizeof *witness);
-        *witness = find_witness(pages, side, subject);
+        *witness = find_witness(pages, side, subject, restrictions);
         hm_text_map_insert(&pages->searches, hm_buf_view(&key), arena_of(pages))->value = witness;
     }
     return witness->rules ? witness : NULL;
@@ -209,8 +221,8 @@ static bool may_restrict_page(const struct pages *pages, const struct path_chang
            !hm_compared_sites_includes(pages->sites, &change->after, &change->before);
 }
 
-/* Returns true if the clients of the path are no side effect of the change. */
-static bool is_intended(const struct pages *pages, const struct path_change *change)
+/* Returns true if the allowlist of the path is no side effect of the change. */
+static bool is_allow_intended(const struct pages *pages, const struct path_change *change)
 {
     const struct hm_name_rules *before = change->before.rules, *after = change->after.rules;
     struct hm_bytes path = change->after.path.path;
@@ -231,19 +243,46 @@ static bool is_intended(const struct pages *pages, const struct path_change *cha
     struct hm_site_location restated = change->after;
     restated.path.audience =
         hm_site_restate_audience(&before->site, &after->site, path, arena_of(pages));
+    restated.path.audience.login = NULL;
     return change->keeps_page &&
            hm_compared_sites_includes(pages->sites, &restated, &change->after);
+}
+
+/* Likewise for the login. Unlike an allowlist, a login does not end with its route. */
+static bool is_login_intended(struct pages *pages, const struct path_change *change)
+{
+    const struct hm_name_rules *before = change->before.rules, *after = change->after.rules;
+    struct hm_bytes path = change->after.path.path;
+    (void)find_old_boundaries(pages);
+    if (!pages->has_login || hm_compared_name_loses_allowlist(change->name) ||
+        (after->traits & HM_SITE_DECLARED && hm_site_states_login(&after->site, path))) {
+        return true;
+    }
+    if (!change->keeps_page || !change->name->has_new_rules) {
+        return false;
+    }
+    const struct hm_audience restated =
+        hm_site_restate_audience(&before->site, &after->site, path, arena_of(pages));
+    return hm_audience_includes_by(&restated, &change->after.path.audience, HM_RESTRICTION_LOGIN);
 }
 
 static void check_opening(struct pages *pages, const struct path_change *change)
 {
     struct hm_bytes path = change->after.path.path;
-    bool is_side_effect = !is_intended(pages, change);
-    /* It is usual that the sites of one service state different allowlists. */
-    if (!is_side_effect && !hm_audience_is_public(&change->after.path.audience)) {
-        return;
+    unsigned unintended = 0;
+    if (!is_allow_intended(pages, change)) {
+        unintended |= HM_RESTRICTION_ALLOW;
     }
-    const struct hm_site_location *other = search_page(pages, HM_BEFORE, &change->after);
+    if (!is_login_intended(pages, change)) {
+        unintended |= HM_RESTRICTION_LOGIN;
+    }
+    const struct hm_site_location *other =
+        unintended ? search_page(pages, HM_BEFORE, &change->after, unintended) : NULL;
+    bool is_side_effect = other != NULL;
+    /* It is usual that the sites of one service state different allowlists. */
+    if (!other && hm_audience_is_public(&change->after.path.audience)) {
+        other = search_page(pages, HM_BEFORE, &change->after, HM_RESTRICTION_ALL);
+    }
     if (!other) {
         return;
     }
@@ -266,7 +305,8 @@ static void check_bypass(struct pages *pages, const struct path_change *change)
     if (pages->sites->effects->totals[HM_SITE_EFFECT_BYPASSED] > HM_SITE_FINDINGS_MAX) {
         return;
     }
-    const struct hm_site_location *other = search_page(pages, HM_AFTER, &change->after);
+    const struct hm_site_location *other =
+        search_page(pages, HM_AFTER, &change->after, HM_RESTRICTION_ALL);
     if (other && hm_path_set_add(pages->bypassed, change->name, path, arena_of(pages))) {
         struct hm_site_effect *effect =
             hm_compared_sites_report(pages->sites, HM_SITE_EFFECT_BYPASSED, change->name, path);

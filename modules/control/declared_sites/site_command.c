@@ -166,7 +166,7 @@ static int commit_and_review(struct hm_cli *cli, struct hm_site_operation *opera
         return code;
     }
     if (json_integer_value(json_object_get(operation->result, "applied")) > 0) {
-        hm_review_print(client, "nginx", HM_LOGIN_REVIEW_REQUEST, hm_bytes_of_text(""));
+        hm_review_print(client, "nginx", HM_HIDDEN_SITES_REQUEST, hm_bytes_of_text(""));
     }
     return EXIT_OK;
 }
@@ -276,6 +276,26 @@ static int run_export(struct hm_cli *cli)
     return EXIT_OK;
 }
 
+/* Adds the login that nginx requires, and the other keys that the site or the route states. */
+static void add_option_cells(struct hm_cli *cli, const struct hm_name_rules *rules,
+                             const struct hm_declared_route *route)
+{
+    HM_LOCAL(hm_buf, text);
+    const struct hm_site_login *login =
+        hm_site_find_login(&rules->site, route ? route->prefix : hm_bytes_of_text("/")).login;
+    const struct hm_site_options *stated = route ? &route->options : &rules->site.options;
+    hm_cli_cell(cli, "%s", login ? login->service.text : "-");
+    hm_site_options_describe(&(struct hm_site_options){.states_body_size = stated->states_body_size,
+                                                       .body_bytes_max = stated->body_bytes_max,
+                                                       .timeout_ms = stated->timeout_ms},
+                             ", ", &text);
+    if (stated->headers_count) {
+        hm_buf_printf(&text, ", %u header%s", stated->headers_count,
+                      stated->headers_count == 1 ? "" : "s");
+    }
+    hm_cli_cell(cli, "%s", text.size ? hm_buf_text(&text) + strlen(", ") : "-");
+}
+
 static void add_row(struct hm_cli *cli, const struct hm_name_rules *rules, struct hm_bytes prefix,
                     const char *backend)
 {
@@ -293,7 +313,7 @@ static void add_row(struct hm_cli *cli, const struct hm_name_rules *rules, struc
 }
 
 static void add_rows(struct hm_cli *cli, const struct hm_site_inventory *inventory,
-                     const struct hm_listed_site *entry)
+                     const struct hm_listed_site *entry, bool shows_options)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, backend);
@@ -308,17 +328,29 @@ static void add_rows(struct hm_cli *cli, const struct hm_site_inventory *invento
                       is_reserved ? " (reserved)" : "");
     }
     add_row(cli, &rules, hm_bytes_of_text(""), hm_buf_text(&backend));
+    if (shows_options) {
+        add_option_cells(cli, &rules, NULL);
+    }
     HM_EACH(site->routes, site->routes_count, route) {
         hm_buf_clear(&backend);
-        hm_buf_printf(&backend, "%s%s", route->service.size ? route->service.text : "-",
-                      route->strip ? " (strip)" : "");
+        if (route->redirect.size) {
+            hm_buf_printf(&backend, "redirect to %.*s", HM_TEXT(route->redirect));
+        } else {
+            hm_buf_printf(&backend, "%s%s", route->service.size ? route->service.text : "-",
+                          route->strip ? " (strip)" : "");
+        }
         add_row(cli, &rules, route->prefix, hm_buf_text(&backend));
+        if (shows_options) {
+            add_option_cells(cli, &rules, route);
+        }
     }
 }
 
 static int run_list(struct hm_cli *cli)
 {
     static const char *const headings[] = {"SITE", "SERVICE", "RULES FROM", "ALLOW", NULL};
+    static const char *const all_headings[] = {"SITE",  "SERVICE", "RULES FROM", "ALLOW",
+                                               "LOGIN", "OPTIONS", NULL};
     HM_LOCAL(hm_site_operation, operation);
     const struct hm_site_inventory *inventory = &operation.inventory;
     operation.verb = HM_SITE_VERB_LIST;
@@ -334,9 +366,11 @@ static int run_list(struct hm_cli *cli)
         hm_cli_print(cli, "the cluster has no sites; see `hivemind help declared-sites`");
         return EXIT_OK;
     }
-    hm_cli_table(cli, headings);
+    bool shows_options =
+        HM_FIND(inventory->entries, inventory->count, entry, hm_site_has_options(&entry->site));
+    hm_cli_table(cli, shows_options ? all_headings : headings);
     HM_EACH(inventory->entries, inventory->count, entry) {
-        add_rows(cli, inventory, entry);
+        add_rows(cli, inventory, entry, shows_options);
     }
     return EXIT_OK;
 }
@@ -355,7 +389,7 @@ static const struct hm_cli_option apply_options[] = {
     {"dry-run", KEY_DRY_RUN, NULL, "Check the file and print the difference, but change nothing"},
     {"prune", KEY_PRUNE, NULL, "Delete the declared sites that the file omits"},
     {"force", KEY_FORCE, NULL,
-     "Accept an outage, a page that opens as a side effect, or a deleted allowlist"},
+     "Accept an outage, a page that opens as a side effect, or a deleted allowlist or login"},
     {"take-over", KEY_TAKE_OVER, NULL, "Declare names that belong to another service"},
     {"yes", 'y', NULL, "Do not ask for confirmation before --prune deletes sites"},
     {0},
@@ -366,10 +400,12 @@ static const struct hm_cli_command apply_command = {
     .arguments = "FILE",
     .help = "declare the sites in a file",
     .doc =
-        "Declare the sites in FILE, with their routes, allowlists and redirects. FILE is YAML "
+        "Declare the sites in FILE, with their routes, allowlists, logins and options. FILE is "
+        "YAML "
         "or JSON; - reads standard input. The command prints the difference, and commits all "
         "changes or none. Without --force, it refuses a change that takes a served name down, or "
-        "that opens a restricted page where the file omits `allow`.\vRun the command on a "
+        "that opens a restricted page where the file omits `allow` or `login`.\vRun the command on "
+        "a "
         "control node. It waits until every nginx "
         "applies the change. After --timeout (at most 45s), it lists the nginx nodes that have "
         "not applied the change, and fails; the change stays committed.",
@@ -397,7 +433,7 @@ static const struct hm_cli_command list_command = {
 static const struct hm_cli_option delete_options[] = {
     {"dry-run", KEY_DRY_RUN, NULL, "Print the difference, but change nothing"},
     {"force", KEY_FORCE, NULL,
-     "Accept an outage, a page that opens as a side effect, or a deleted allowlist"},
+     "Accept an outage, a page that opens as a side effect, or a deleted allowlist or login"},
     {0},
 };
 

@@ -19,10 +19,14 @@ static bool is_redirect(const struct hm_name_rules *rules)
 /* Rule 6 takes precedence over rule 2, whose cure would give a preview the production instances. */
 static void explain_vacancy(const struct hm_compared_sites *sites, struct hm_site_effect *effect)
 {
-    const struct hm_name *name = effect->after.path.service;
+    const struct hm_name_rules *rules = effect->after.rules;
+    bool is_login = effect->after.instance_count > 0;
+    const struct hm_name *name = effect->vacant_service =
+        is_login ? &effect->after.path.audience.login->service : effect->after.path.service;
     const struct hm_compared_service *service =
         hm_text_map_find(&sites->services, hm_name_bytes(name));
-    const struct hm_destination destination = hm_name_rules_destination(effect->after.rules, name);
+    const struct hm_destination destination =
+        is_login ? hm_destination_of_route(rules->traits) : hm_name_rules_destination(rules, name);
     for (size_t i = 0; service && i < service->groups.count; i++) {
         const struct hm_instance_group *group = service->groups.entries[i].value;
         struct hm_instance_scope scope = group->scopes[HM_AFTER];
@@ -73,15 +77,18 @@ static void check_instances(struct hm_compared_sites *sites, const struct hm_com
         hm_compared_sites_locate(sites, follow_redirect(sites, name, HM_BEFORE), HM_BEFORE, path);
     const struct hm_site_location after =
         hm_compared_sites_locate(sites, follow_redirect(sites, name, HM_AFTER), HM_AFTER, path);
-    if (after.instance_count) {
+    if (after.instance_count && hm_compared_sites_can_log_in(sites, HM_AFTER, &after)) {
         return;
     }
     bool has_existed =
         before.rules && (hm_text_is(path, "/") || hm_site_route_at(&before.rules->site, path));
     enum hm_site_effect_kind kind = HM_SITE_EFFECT_OUTAGE;
-    if (!has_existed || before.instance_count == 0) {
+    if (!has_existed || before.instance_count == 0 ||
+        !hm_compared_sites_can_log_in(sites, HM_BEFORE, &before)) {
         const struct hm_name_rules *rules = name->rules[HM_AFTER];
-        if (!is_declared(rules) || is_redirect(rules) || !introduces_service(&after)) {
+        bool is_first_path = after.instance_count ? hm_site_states_login(&after.rules->site, path)
+                                                  : introduces_service(&after);
+        if (!is_declared(rules) || is_redirect(rules) || !is_first_path) {
             return;
         }
         kind = HM_SITE_EFFECT_NO_INSTANCE;
@@ -108,7 +115,9 @@ static void check_availability(struct hm_compared_sites *sites, const struct hm_
     }
     check_instances(sites, name, ROOT);
     HM_EACH(served->site.routes, served->site.routes_count, route) {
-        check_instances(sites, name, route->prefix);
+        if (route->redirect.size == 0) {
+            check_instances(sites, name, route->prefix);
+        }
     }
 }
 
@@ -118,6 +127,11 @@ static bool has_same_backend(const struct hm_site_location *a, const struct hm_s
 {
     if (is_redirect(a->rules) || is_redirect(b->rules)) {
         return hm_bytes_equal(a->rules->target, b->rules->target);
+    }
+    const struct hm_declared_route *first = hm_site_find_redirect(&a->rules->site, a->path.path);
+    const struct hm_declared_route *second = hm_site_find_redirect(&b->rules->site, b->path.path);
+    if (first || second) {
+        return first && second && hm_bytes_equal(first->redirect, second->redirect);
     }
     return hm_site_paths_share_page(&a->path, &b->path) && a->instance_count == b->instance_count;
 }

@@ -13,7 +13,7 @@ enum hm_site_effect_kind {
     HM_SITE_EFFECT_OUTAGE,      /* the path loses its last instance */
     HM_SITE_EFFECT_SIDE_EFFECT, /* the path opens the page of `other`, and the file does not say so
                                  */
-    HM_SITE_EFFECT_DELETED_ALLOWLIST, /* a site with an allowlist is deleted */
+    HM_SITE_EFFECT_DELETED_ALLOWLIST, /* a site with an allowlist or a login is deleted */
     HM_SITE_EFFECT_INCOMPLETE,        /* the comparison has reached its limit of work */
     /* These effects are warnings: */
     HM_SITE_EFFECT_OPENED,      /* the path, or the page of `other`, gets more clients */
@@ -55,6 +55,7 @@ struct hm_site_effect {
     struct hm_site_location before, after;
     struct hm_site_location other;
     /* For HM_SITE_EFFECT_OUTAGE and HM_SITE_EFFECT_NO_INSTANCE: */
+    const struct hm_name *vacant_service; /* that of the path, or of its login */
     enum hm_site_vacancy vacancy;
     struct hm_bytes listed_name; /* for HM_SITE_VACANCY_VHOSTS: a name that an instance lists */
 };

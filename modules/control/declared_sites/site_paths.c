@@ -7,12 +7,26 @@
 
 bool hm_audience_is_public(const struct hm_audience *audience)
 {
-    return hm_site_allow_is_public(audience->allow);
+    return hm_site_allow_is_public(audience->allow) && !audience->login;
+}
+
+bool hm_audience_includes_by(const struct hm_audience *audience, const struct hm_audience *other,
+                             unsigned restrictions)
+{
+    if (other->allow.size == 0) {
+        return true;
+    }
+    if (restrictions & HM_RESTRICTION_LOGIN && audience->login &&
+        !hm_site_login_equal(audience->login, other->login)) {
+        return false;
+    }
+    return !(restrictions & HM_RESTRICTION_ALLOW) ||
+           hm_site_allow_includes(audience->allow, other->allow);
 }
 
 bool hm_audience_includes(const struct hm_audience *audience, const struct hm_audience *other)
 {
-    return other->allow.size == 0 || hm_site_allow_includes(audience->allow, other->allow);
+    return hm_audience_includes_by(audience, other, HM_RESTRICTION_ALL);
 }
 
 void hm_audience_describe(const struct hm_audience *audience, struct hm_buf *out)
@@ -20,20 +34,33 @@ void hm_audience_describe(const struct hm_audience *audience, struct hm_buf *out
     struct hm_bytes allow = hm_site_spell_allow(audience->allow);
     hm_buf_append_text(out, "allow ");
     hm_buf_append(out, allow.data, allow.size);
+    if (audience->login) {
+        hm_buf_append_text(out, ", ");
+        hm_site_login_describe(audience->login, out);
+    }
 }
 
-static struct hm_audience find_audience(const struct hm_site_declaration *site,
-                                        struct hm_bytes path, struct hm_arena *arena)
+static struct hm_bytes find_allow(const struct hm_site_declaration *site, struct hm_bytes path,
+                                  struct hm_arena *arena)
 {
     HM_LOCAL(hm_buf, clients);
     hm_site_find_clients(site, path, &clients);
     struct hm_bytes allow = hm_buf_view(&clients);
     if (hm_bytes_equal(allow, site->allow)) {
-        return (struct hm_audience){site->allow};
+        return site->allow;
     }
     const struct hm_declared_route *route =
         HM_FIND(site->routes, site->routes_count, one, hm_bytes_equal(allow, one->allow));
-    return (struct hm_audience){route ? route->allow : hm_arena_copy(arena, allow)};
+    return route ? route->allow : hm_arena_copy(arena, allow);
+}
+
+static struct hm_audience find_audience(const struct hm_site_declaration *site,
+                                        struct hm_bytes path, struct hm_arena *arena)
+{
+    const struct hm_login_need need = hm_site_find_login(site, path);
+    /* nginx refuses a path that needs two logins. */
+    return (struct hm_audience){
+        need.is_ambiguous ? hm_bytes_of_text("") : find_allow(site, path, arena), need.login};
 }
 
 /* ---- single paths ---- */
@@ -115,7 +142,8 @@ bool hm_site_next_path(const struct hm_site_declaration *site, size_t *cursor, s
         (*cursor)++;
         return true;
     }
-    if (!HM_FIND(site->routes, count, route, hm_site_route_has_allowlist(route))) {
+    if (!HM_FIND(site->routes, count, route,
+                 hm_site_route_has_allowlist(route) || route->options.states_login)) {
         return false;
     }
     for (size_t at = *cursor - count - 1; at < count * count * FORM_COUNT; at++) {
@@ -165,6 +193,43 @@ bool hm_site_states_audience(const struct hm_site_declaration *site, struct hm_b
     return route ? !route->omits_allow : hm_text_is(prefix, "/");
 }
 
+bool hm_site_states_login(const struct hm_site_declaration *site, struct hm_bytes prefix)
+{
+    const struct hm_declared_route *route = hm_site_route_at(site, prefix);
+    return route ? route->options.states_login
+                 : hm_text_is(prefix, "/") && site->options.states_login;
+}
+
+/* Returns the login of `path` if `after` only changed the logins that it states. The result points
+ * into `arena`, or is NULL. */
+static const struct hm_site_login *restate_login(const struct hm_site_declaration *before,
+                                                 const struct hm_site_declaration *after,
+                                                 struct hm_bytes path, struct hm_arena *arena)
+{
+    struct hm_declared_route routes[2 * HM_SITE_ROUTES_MAX];
+    struct hm_site_declaration site = {.service = before->service, .routes = routes};
+    site.options = after->options.states_login ? after->options : before->options;
+    HM_EACH(before->routes, before->routes_count, route) {
+        struct hm_declared_route *copy = &routes[site.routes_count++];
+        *copy = *route;
+        if (hm_site_states_login(after, route->prefix)) {
+            copy->options = hm_site_route_at(after, route->prefix)->options;
+        }
+    }
+    HM_EACH(after->routes, after->routes_count, route) {
+        if (route->options.states_login && !hm_site_route_at(before, route->prefix)) {
+            routes[site.routes_count++] = *route;
+        }
+    }
+    const struct hm_site_login *login = hm_site_find_login(&site, path).login;
+    if (!login) {
+        return NULL;
+    }
+    struct hm_site_login *copy = hm_arena_alloc(arena, 1, sizeof *copy);
+    *copy = *login;
+    return copy;
+}
+
 struct hm_audience hm_site_restate_audience(const struct hm_site_declaration *before,
                                             const struct hm_site_declaration *after,
                                             struct hm_bytes path, struct hm_arena *arena)
@@ -183,5 +248,6 @@ struct hm_audience hm_site_restate_audience(const struct hm_site_declaration *be
             routes[site.routes_count++] = *route;
         }
     }
-    return find_audience(&site, path, arena);
+    return (struct hm_audience){find_allow(&site, path, arena),
+                                restate_login(before, after, path, arena)};
 }

@@ -6,12 +6,23 @@
 /* The clients that may request a path. The comparison of sites learns about restrictions only from
  * the functions below, so another kind of restriction is another field of this struct. */
 struct hm_audience {
-    struct hm_bytes allow; /* as in a declaration */
+    struct hm_bytes allow;             /* as in a declaration */
+    const struct hm_site_login *login; /* NULL: none */
+};
+
+/* The kinds of restrictions, as bits. A file states each kind separately. */
+enum hm_restriction {
+    HM_RESTRICTION_ALLOW = 1,
+    HM_RESTRICTION_LOGIN = 2,
+    HM_RESTRICTION_ALL = HM_RESTRICTION_ALLOW | HM_RESTRICTION_LOGIN,
 };
 
 bool hm_audience_is_public(const struct hm_audience *audience);
 /* Returns true if `audience` has every client of `other`. */
 bool hm_audience_includes(const struct hm_audience *audience, const struct hm_audience *other);
+/* Likewise, but compares only these kinds of restrictions. */
+bool hm_audience_includes_by(const struct hm_audience *audience, const struct hm_audience *other,
+                             unsigned restrictions);
 /* Appends a text such as "allow private". Audiences with the same text are equal. */
 void hm_audience_describe(const struct hm_audience *audience, struct hm_buf *out);
 
@@ -44,7 +55,9 @@ bool hm_site_next_path_to(const struct hm_site_declaration *site, const struct h
 /* Returns the route with exactly this prefix, or NULL. */
 const struct hm_declared_route *hm_site_route_at(const struct hm_site_declaration *site,
                                                  struct hm_bytes prefix);
-/* Returns true if the declaration states the clients for exactly this prefix, or for "/". */
+/* Returns true if the declaration states `login` for exactly this prefix, or for "/". */
+bool hm_site_states_login(const struct hm_site_declaration *site, struct hm_bytes prefix);
+/* Likewise for `allow`. */
 bool hm_site_states_audience(const struct hm_site_declaration *site, struct hm_bytes prefix);
 /* Returns the clients that `path` would have if `after` only changed the restrictions that it
  * states, and every other restriction of `before` remained. */

@@ -6,6 +6,7 @@
 #include "core/node/runtime/node_struct.h"
 #include "core/output/json.h"
 #include "modules/control/declared_sites/effect_text.h"
+#include "modules/control/declared_sites/login_support.h"
 #include "modules/control/declared_sites/site_requests.h"
 
 #include <hivemind/dns_zones.h>
@@ -144,8 +145,10 @@ static json_t *review_request(const struct hm_module_ctx *ctx,
     }
     hm_sites_compare(hm_module_records(ctx), &preview,
                      &(struct hm_instance_source){visit_instances, ctx}, &effects);
-    return json_pack("{s:o, s:o}", "effects", hm_site_effects_to_json(&effects), "warnings",
-                     warn_of_static_records(ctx, batch));
+    json_t *list = hm_site_effects_to_json(&effects);
+    json_t *warnings = warn_of_static_records(ctx, batch);
+    hm_login_support_review(ctx, batch, list, warnings);
+    return json_pack("{s:o, s:o}", "effects", list, "warnings", warnings);
 }
 
 void hm_site_review_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)

@@ -23,6 +23,12 @@
 #define HM_NGINX_INCLUDE_DIRECTORY "/hivemind.d/"
 #define HM_NGINX_SNIPPET           "/snippets/hivemind-site.conf"
 
+/* The internal location that sends the checks of logins. */
+#define HM_NGINX_LOGIN_LOCATION "/.hivemind/login"
+/* The first line of a node's record may be "no-login-location FILE:LINE", for a server of the sites
+ * without that location. The line has no tabs, and so is no item. */
+#define HM_LOCAL_CONFIG_NO_LOGIN "no-login-location"
+
 /* Begins the regular expression for a zone in the generated `server_name` directive. */
 #define HM_NGINX_ZONE_PATTERN "(^|\\.)\\K"
 

@@ -174,6 +174,40 @@ static bool must_inherit_buffers(const struct hm_nginx_install *nginx)
             hm_nginx_find_directive(http, "proxy_temp_file_write_size"));
 }
 
+/* The module replaces the path and the service of these requests. The block uses nothing that
+ * release 1.3 lacks, so the configuration stays valid after a rollback. */
+static void write_login_location(struct hm_buf *out)
+{
+    hm_buf_append_text(
+        out, "    location = " HM_NGINX_LOGIN_LOCATION " {  # checks the `login` of the site file\n"
+             "        internal;\n"
+             "        client_max_body_size 0;\n"
+             "        proxy_pass http://hivemind_sites;\n"
+             "        proxy_read_timeout 5s;\n"
+             "        proxy_next_upstream error timeout;\n"
+             "        proxy_intercept_errors off;\n"
+             "        proxy_ignore_headers X-Accel-Redirect;\n"
+             "        proxy_cache off;\n"
+             "        proxy_pass_request_body off;\n"
+             "        proxy_pass_request_headers off;\n"
+             "        proxy_set_header Connection \"\";\n"
+             "        proxy_set_header Content-Length \"\";\n"
+             "        proxy_set_header Host $host;\n"
+             "        proxy_set_header Accept $http_accept;\n"
+             "        proxy_set_header Authorization $http_authorization;\n"
+             "        proxy_set_header Cookie $http_cookie;\n"
+             "        proxy_set_header User-Agent $http_user_agent;\n"
+             "        proxy_set_header X-Real-IP $remote_addr;\n"
+             "        proxy_set_header X-Forwarded-For $remote_addr;\n"
+             "        proxy_set_header X-Forwarded-Host $host;\n"
+             "        proxy_set_header X-Forwarded-Method $request_method;\n"
+             "        proxy_set_header X-Forwarded-Proto $hivemind_scheme;\n"
+             "        proxy_set_header X-Forwarded-Uri $request_uri;\n"
+             "        proxy_set_header X-Original-Method $request_method;\n"
+             "        proxy_set_header X-Original-URL $hivemind_scheme://$host$request_uri;\n"
+             "    }\n");
+}
+
 /* nginx rejects a directive that appears twice in one block, so the operator needs the second
  * `include` to override a default of the server. */
 static void write_proxy_directives(const struct hm_setup_plan *plan, struct hm_buf *out)
@@ -211,6 +245,7 @@ static void write_proxy_directives(const struct hm_setup_plan *plan, struct hm_b
         "        proxy_pass http://hivemind_sites;\n"
         "    }\n",
         includes, includes);
+    write_login_location(out);
 }
 
 void hm_setup_write_nginx_snippet(const struct hm_setup_plan *plan, struct hm_buf *out)

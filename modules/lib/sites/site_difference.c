@@ -12,6 +12,10 @@ static void describe_route(const struct hm_declared_route *route, struct hm_buf 
     if (!route->omits_allow) {
         hm_buf_printf(out, ", allow %.*s", HM_TEXT(hm_site_spell_allow(route->allow)));
     }
+    if (route->redirect.size) {
+        hm_buf_printf(out, ", redirect to %.*s", HM_TEXT(route->redirect));
+    }
+    hm_site_options_describe(&route->options, ", ", out);
 }
 
 static void add_rule(json_t *rules, const char *kind, struct hm_bytes value)
@@ -19,6 +23,20 @@ static void add_rule(json_t *rules, const char *kind, struct hm_bytes value)
     HM_LOCAL(hm_buf, line);
     hm_buf_printf(&line, "%s %.*s", kind, HM_TEXT(value));
     json_object_set_new(rules, hm_buf_text(&line), json_true());
+}
+
+static void add_options(json_t *rules, const struct hm_site_options *options)
+{
+    HM_LOCAL(hm_buf, text);
+    hm_site_options_describe(options, "\n", &text);
+    struct hm_bytes rest = hm_buf_view(&text);
+    for (struct hm_bytes line; hm_text_line(&rest, &line);) {
+        if (line.size) {
+            HM_LOCAL(hm_buf, rule);
+            hm_buf_set(&rule, line);
+            json_object_set_new(rules, hm_buf_text(&rule), json_true());
+        }
+    }
 }
 
 /* Returns a new object whose keys are the rules. `site` may be NULL. */
@@ -32,6 +50,7 @@ static json_t *collect_rules(const struct hm_site_declaration *site)
         add_rule(rules, "service", hm_name_bytes(&site->service));
     }
     add_rule(rules, "allow", hm_site_spell_allow(site->allow));
+    add_options(rules, &site->options);
     HM_EACH(site->redirects, site->redirects_count, redirect) {
         add_rule(rules, "redirect from", redirect->name);
     }

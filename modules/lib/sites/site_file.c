@@ -2,9 +2,9 @@
 
 #include "core/conf/networks.h"
 #include "core/conf/parser.h"
-#include "core/conf/quoting.h"
 #include "core/output/json.h"
 #include "core/service/site_access.h"
+#include "modules/lib/sites/option_keys.h"
 
 #include <ctype.h>
 
@@ -12,12 +12,15 @@
 
 static const struct hm_conf_key route_keys[] = {
     {"prefix", HM_CONF_TEXT, .required = true, .help = "path prefix, such as /api"},
-    {"service", HM_CONF_SERVICE, .absent = "the route only controls access to its prefix",
+    {"service", HM_CONF_SERVICE, .absent = "the route selects no backend",
      .help = "service that receives the requests for the prefix"},
     {"strip", HM_CONF_FLAG, .fallback = "false", .help = "remove the prefix from the path"},
     {"allow", HM_CONF_TEXT, HM_CONF_LIST, .absent = "the route changes no allowlist",
      .help = "clients of the site that may use the route: any, none, or a list of addresses, CIDR "
              "prefixes and the keyword private"},
+    {"redirect", HM_CONF_TEXT, .min = 1, .absent = "the route does not redirect",
+     .help = "path or URL that replaces the prefix in a redirect with status 308"},
+    HM_SITE_OPTION_KEYS,
 };
 static const struct hm_conf_schema route_schema = {route_keys, HM_COUNT(route_keys), "A route."};
 
@@ -34,7 +37,8 @@ static const struct hm_conf_key site_keys[] = {
     {"redirects", HM_CONF_DOMAIN, HM_CONF_LIST, .unit = "wildcard",
      .help = "further names, which redirect to the site"},
     {"routes", HM_CONF_MAP, HM_CONF_LIST, .child = &route_schema,
-     .help = "paths with their own service or allowlist"},
+     .help = "paths with their own service, allowlist or options"},
+    HM_SITE_OPTION_KEYS,
 };
 const struct hm_conf_schema hm_site_schema = {site_keys, HM_COUNT(site_keys), "A site."};
 
@@ -51,7 +55,7 @@ struct hm_bytes hm_site_spell_allow(struct hm_bytes allow)
 
 bool hm_site_restricts_clients(const struct hm_site_declaration *site)
 {
-    return !hm_site_allow_is_public(site->allow) ||
+    return !hm_site_allow_is_public(site->allow) || hm_site_has_login(site) ||
            HM_FIND(site->routes, site->routes_count, route, hm_site_route_has_allowlist(route));
 }
 
@@ -115,18 +119,22 @@ static struct hm_site_declaration read_site(struct hm_arena *arena, const struct
         .allow = read_allow(arena, map, errors),
         .redirects = hm_arena_alloc(arena, redirects->count, sizeof *site.redirects),
         .routes = hm_arena_alloc(arena, routes->count, sizeof *site.routes),
+        .options = hm_site_options_read(map, arena),
     };
     for (const struct hm_conf_node *item = redirects->first; item; item = item->next) {
         site.redirects[site.redirects_count++].name = hm_site_copy_name(arena, item->text);
     }
     for (const struct hm_conf_node *item = routes->first; item; item = item->next) {
         bool has_allow = hm_conf_is_set(item, "allow");
+        const char *redirect = hm_conf_text(item, "redirect");
         site.routes[site.routes_count++] = (struct hm_declared_route){
             .prefix = hm_arena_copy(arena, hm_bytes_of_text(hm_conf_text(item, "prefix"))),
             .service = read_service(hm_conf_text(item, "service")),
             .strip = hm_conf_flag(item, "strip"),
             .allow = has_allow ? read_allow(arena, item, errors) : hm_bytes_of_text(""),
             .omits_allow = !has_allow,
+            .redirect = hm_arena_copy(arena, hm_bytes_of_text(redirect ? redirect : "")),
+            .options = hm_site_options_read(item, arena),
         };
     }
     return site;
@@ -148,6 +156,9 @@ static const struct hm_conf_node *locate_error(const struct hm_conf_node *map,
         [HM_SITE_FIELD_ROUTE_PREFIX] = {"routes", "prefix"},
         [HM_SITE_FIELD_ROUTE_SERVICE] = {"routes", "service"},
         [HM_SITE_FIELD_ROUTE_ALLOW] = {"routes", "allow"},
+        [HM_SITE_FIELD_ROUTE_REDIRECT] = {"routes", "redirect"},
+        [HM_SITE_FIELD_OPTIONS] = {NULL, NULL},
+        [HM_SITE_FIELD_ROUTE_OPTIONS] = {"routes", NULL},
     };
     HM_ASSERT(error->field < HM_COUNT(paths));
     const char *list = paths[error->field].list, *key = paths[error->field].key;
@@ -157,6 +168,9 @@ static const struct hm_conf_node *locate_error(const struct hm_conf_node *map,
         for (uint32_t i = 0; i < error->item; i++) {
             node = node->next;
         }
+    }
+    if (error->field == HM_SITE_FIELD_OPTIONS || error->field == HM_SITE_FIELD_ROUTE_OPTIONS) {
+        return hm_site_options_locate(node, error->option, error->header);
     }
     return key && hm_conf_is_set(node, key) ? hm_conf_get(node, key) : node;
 }
@@ -228,6 +242,10 @@ bool hm_site_file_read(struct hm_site_file *file, const struct hm_conf_node *roo
         struct hm_site_declaration site = read_site(&file->arena, map, errors);
         check_site(&site, map, lines, errors);
         hm_site_declaration_sort(&site);
+        hm_site_options_sort(&site.options);
+        HM_EACH(site.routes, site.routes_count, route) {
+            hm_site_options_sort(&route->options);
+        }
         file->has_exclusive = file->has_exclusive || hm_conf_is_set(map, "exclusive");
         file->lines[file->count] = map->origin.line;
         HM_APPEND(file->sites, file->count) = site;
@@ -275,6 +293,10 @@ static json_t *describe_route(const struct hm_declared_route *route)
     if (!route->omits_allow) {
         json_object_set_new(json, "allow", hm_site_allow_to_json(route->allow));
     }
+    if (route->redirect.size) {
+        json_object_set_new(json, "redirect", hm_json_text(route->redirect));
+    }
+    hm_site_options_to_json(&route->options, json);
     return json;
 }
 
@@ -287,9 +309,12 @@ json_t *hm_site_to_json(const struct hm_site_declaration *site)
     HM_EACH(site->routes, site->routes_count, route) {
         json_array_append_new(routes, describe_route(route));
     }
-    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "name", hm_json_text(site->name), "service",
-                     hm_json_name(&site->service), "allow", hm_site_allow_to_json(site->allow),
-                     "redirects", redirects, "routes", routes);
+    json_t *json =
+        json_pack("{s:o, s:o, s:o, s:o, s:o}", "name", hm_json_text(site->name), "service",
+                  hm_json_name(&site->service), "allow", hm_site_allow_to_json(site->allow),
+                  "redirects", redirects, "routes", routes);
+    hm_site_options_to_json(&site->options, json);
+    return json;
 }
 
 json_t *hm_site_file_to_json(const struct hm_site_file *file)
@@ -303,31 +328,24 @@ json_t *hm_site_file_to_json(const struct hm_site_file *file)
 
 /* ---- YAML ---- */
 
-static void put_scalar(struct hm_buf *out, const char *before, struct hm_bytes value)
-{
-    HM_LOCAL(hm_buf, copy);
-    hm_buf_set(&copy, value);
-    hm_conf_put_between(out, HM_CONF_YAML, before, hm_buf_text(&copy), "");
-}
-
 void hm_site_write_allow(struct hm_bytes allow, struct hm_buf *out)
 {
     if (allow.size == 0 || hm_site_allow_is_public(allow)) {
-        put_scalar(out, "allow: ", hm_site_spell_allow(allow));
+        hm_site_write_scalar(out, "allow: ", hm_site_spell_allow(allow));
         return;
     }
-    put_scalar(out, "allow: [", hm_networks_take_item(&allow));
+    hm_site_write_scalar(out, "allow: [", hm_networks_take_item(&allow));
     while (allow.size) {
-        put_scalar(out, ", ", hm_networks_take_item(&allow));
+        hm_site_write_scalar(out, ", ", hm_networks_take_item(&allow));
     }
     hm_buf_append_text(out, "]");
 }
 
 void hm_site_write_route(const struct hm_declared_route *route, struct hm_buf *out)
 {
-    put_scalar(out, "{prefix: ", route->prefix);
+    hm_site_write_scalar(out, "{prefix: ", route->prefix);
     if (route->service.size) {
-        put_scalar(out, ", service: ", hm_name_bytes(&route->service));
+        hm_site_write_scalar(out, ", service: ", hm_name_bytes(&route->service));
     }
     if (route->strip) {
         hm_buf_append_text(out, ", strip: true");
@@ -336,20 +354,25 @@ void hm_site_write_route(const struct hm_declared_route *route, struct hm_buf *o
         hm_buf_append_text(out, ", ");
         hm_site_write_allow(route->allow, out);
     }
+    if (route->redirect.size) {
+        hm_site_write_scalar(out, ", redirect: ", route->redirect);
+    }
+    hm_site_options_write(&route->options, ", ", out);
     hm_buf_append_text(out, "}");
 }
 
 static void put_site(struct hm_buf *out, const struct hm_site_declaration *site)
 {
-    put_scalar(out, "  - name: ", site->name);
-    put_scalar(out, "\n    service: ", hm_name_bytes(&site->service));
+    hm_site_write_scalar(out, "  - name: ", site->name);
+    hm_site_write_scalar(out, "\n    service: ", hm_name_bytes(&site->service));
     hm_buf_append_text(out, "\n    ");
     hm_site_write_allow(site->allow, out);
+    hm_site_options_write(&site->options, "\n    ", out);
     hm_buf_append_text(out, "\n");
     if (site->redirects_count) {
         hm_buf_append_text(out, "    redirects: [");
         for (uint32_t i = 0; i < site->redirects_count; i++) {
-            put_scalar(out, i ? ", " : "", site->redirects[i].name);
+            hm_site_write_scalar(out, i ? ", " : "", site->redirects[i].name);
         }
         hm_buf_append_text(out, "]\n");
     }

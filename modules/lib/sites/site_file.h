@@ -43,7 +43,7 @@ json_t *hm_site_allow_to_json(struct hm_bytes allow);
 
 /* Returns the field `allow` of a site or a route as a file spells it, without the brackets. */
 struct hm_bytes hm_site_spell_allow(struct hm_bytes allow);
-/* Returns true if the site or one of its routes denies some clients. */
+/* Returns true if the site or one of its routes has an allowlist or a login. */
 bool hm_site_restricts_clients(const struct hm_site_declaration *site);
 /* Returns a NUL-terminated copy of a virtual host in lower case. */
 struct hm_bytes hm_site_copy_name(struct hm_arena *arena, const char *text);

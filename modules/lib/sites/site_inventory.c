@@ -9,7 +9,10 @@
 static size_t measure_entry(const struct hm_site_declaration *site)
 {
     return sizeof(struct hm_listed_site) + site->routes_count * sizeof *site->routes +
-           site->redirects_count * sizeof *site->redirects;
+           site->redirects_count * sizeof *site->redirects +
+           (site->options.headers_count +
+            HM_SUM(site->routes, site->routes_count, route, route->options.headers_count)) *
+               sizeof *site->options.headers;
 }
 
 static enum hm_status decode_page(struct hm_site_inventory *inventory, struct hm_bytes body,

@@ -27,10 +27,13 @@ static bool check_scope(const struct hm_site_policy *policy, const struct hm_sit
 {
     return check_subject(policy, site->name, true, why) &&
            check_subject(policy, hm_name_bytes(&site->service), false, why) &&
+           check_subject(policy, hm_name_bytes(&site->options.login.service), false, why) &&
            !HM_FIND(site->redirects, site->redirects_count, redirect,
                     !check_subject(policy, redirect->name, true, why)) &&
            !HM_FIND(site->routes, site->routes_count, route,
-                    !check_subject(policy, hm_name_bytes(&route->service), false, why));
+                    !check_subject(policy, hm_name_bytes(&route->service), false, why) ||
+                        !check_subject(policy, hm_name_bytes(&route->options.login.service), false,
+                                       why));
 }
 
 static bool check_current_scope(const struct hm_site_policy *policy,

@@ -223,17 +223,6 @@ def test_hidden_records_and_hidden_sites_cause_warnings():
 
 
 @pytest.mark.namespaces("net")
-def test_a_bypassed_login_causes_a_warning():
-    login = re.search(r"```nginx\n(.*?) *```", (ROOT / "docs/how-to/customize-nginx.md").read_text(), re.S)[1]
-    with Sites() as sites:
-        for proxy in sites.proxies:
-            proxy.reload_with({"conf.d/wiki.conf": textwrap.dedent(login)})
-        assert "bypasses" not in apply_text(sites, json.dumps({"sites": [{"name": WIKI, "service": "wiki", "allow": "any"}]}))
-        shop = {"name": SHOP, "service": "shop", "allow": "any", "routes": [{"prefix": "/docs", "service": "wiki", "allow": "any"}]}
-        assert f"{SHOP}/docs bypasses the login" in apply_text(sites, json.dumps({"sites": [shop]}))
-
-
-@pytest.mark.namespaces("net")
 def test_the_http_api_applies_sites_within_the_token_scope():
     shop = {"name": SHOP, "service": "shop", "allow": "any"}
     wiki = {"name": WIKI, "service": "wiki", "allow": ["private"], "routes": [{"prefix": "/x", "allow": "none"}]}

@@ -119,3 +119,41 @@ TEST(release_1_3_can_read_every_record_that_omits_no_allow)
     assert_int_equal(find_record_kind("/api api any"), HM_MSG_declared_name_1_3);
     assert_int_equal(find_record_kind("/api api -"), HM_MSG_declared_name);
 }
+
+TEST(a_wildcard_passes_on_its_login_and_no_alias_avoids_it)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_site_declaration wildcard = make_site("/files files - strip", &arena);
+    wildcard.options =
+        (struct hm_site_options){true, {hm_name_of("shop"), hm_bytes_of_text("/check")}};
+    wildcard.routes->options.states_login = true;
+    const struct hm_bytes path = hm_bytes_of_text("/files/a");
+    assert_null(hm_site_find_login(&wildcard, path).login);
+
+    /* The exempt route now leads to the name's own service. A preview never checks its own login.
+     */
+    const struct hm_name service = hm_name_of("files");
+    const struct hm_name_rules rules = hm_name_rules_find(
+        find_wildcard, &wildcard, hm_bytes_of_text("a.example"), &service, &arena);
+    assert_string_equal(hm_site_find_login(&rules.site, path).login->service.text, "shop");
+}
+
+TEST(release_1_3_cannot_decode_a_declaration_with_an_option)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, value);
+    struct hm_message message;
+    struct hm_declared_name name = {.site = make_site("/api api any", &arena)};
+    name.site.routes->options.states_login = true;
+    hm_declared_name_encode(&name, &value);
+    assert_int_equal(
+        hm_message_decode_only(hm_buf_view(&value), HM_MSG_declared_name, &arena, &message), HM_OK);
+}
+
+TEST(a_redirect_without_a_prefix_is_invalid)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_site_declaration site = make_site("/api api any", &arena);
+    *site.routes = (struct hm_declared_route){.redirect = hm_bytes_of_text("https://a.example")};
+    assert_false(hm_site_declaration_is_valid(&site, &(struct hm_site_error){0}));
+}

@@ -379,3 +379,104 @@ TEST(a_comparison_that_reaches_its_limit_requires_force, set_up, tear_down)
     }
     assert_non_null(strstr(change(hm_buf_text(&sites), NULL), "incomplete"));
 }
+
+/* ---- logins ---- */
+
+#define LOGIN      "login: {service: sso, path: /check}"
+#define DOCS_ROUTE "routes: [{prefix: /docs, service: shop, strip: true, allow: any"
+
+static void declare_shop_with(const char *keys)
+{
+    HM_LOCAL(hm_buf, site);
+    add_instance("shop", "", "");
+    add_instance("blog", "", "");
+    add_instance("sso", "", "");
+    hm_buf_printf(&site, SHOP_WITH("%s"), keys);
+    ASSERT_CHANGE(hm_buf_text(&site), "");
+}
+
+TEST(only_login_none_removes_a_login_without_force, set_up, tear_down)
+{
+    declare_shop_with(LOGIN ", routes: [{prefix: /a, timeout: 5s}]");
+    ASSERT_CHANGE(SHOP_WITH(""), "side_effect shop/, opened shop/a");
+    assert_message("state `login: none`");
+    ASSERT_CHANGE(SHOP_WITH(LOGIN), "");
+    ASSERT_CHANGE(SHOP_WITH("login: none"), "opened shop/");
+}
+
+TEST(a_removed_route_does_not_end_its_login_without_force, set_up, tear_down)
+{
+    declare_shop_with("routes: [{prefix: /admin, " LOGIN "}]");
+    ASSERT_CHANGE(SHOP_WITH("login: none"), "side_effect shop/admin");
+}
+
+TEST(another_path_to_the_pages_of_a_login_must_state_a_login, set_up, tear_down)
+{
+    declare_shop_with(LOGIN);
+    ASSERT_CHANGE(SITE("store", "shop", "any", LOGIN), "");
+    ASSERT_CHANGE(SITE("inner", "shop", "private", ""), "side_effect inner/");
+    assert_message("login: {service: sso, path: \"/check\"}}");
+    ASSERT_CHANGE(SITE("blog", "blog", "any", DOCS_ROUTE "}]"), "side_effect blog/docs");
+}
+
+TEST(a_stated_exemption_in_another_site_only_warns, set_up, tear_down)
+{
+    declare_shop_with(LOGIN);
+    ASSERT_CHANGE(SITE("blog", "blog", "any", DOCS_ROUTE ", login: none}]"), "opened blog/docs");
+}
+
+TEST(deleting_a_site_with_a_login_requires_force, set_up, tear_down)
+{
+    declare_shop_with(LOGIN);
+    assert_string_equal(change("", "shop.example"), "deleted_allowlist shop/");
+}
+
+TEST(a_login_without_an_instance_takes_its_site_down, set_up, tear_down)
+{
+    declare_shop_with("");
+    add_instance("portal", "portal.example", "");
+    ASSERT_CHANGE(SHOP_WITH("login: {service: portal, path: /check}"), "outage shop/");
+    assert_message("its login needs an instance of portal");
+}
+
+TEST(an_invalid_option_is_reported_with_its_line)
+{
+    static const struct {
+        const char *keys;
+        const char *message;
+    } rows[] = {
+        {"login: sso", "none"},
+        {"login: {service: sso}", "path"},
+        {"login: {service: sso, path: check}", "must be a path"},
+        {"login: {service: sso, path: '/a b'}", "must be a path"},
+        {"login: {service: sso, path: /a%20b}", "percent-encoded"},
+        {"login: {service: sso, path: /a, sign_in: //evil.example}", "`sign_in`"},
+        {"login: {service: sso, path: /a, sign_in: 'javascript:a'}", "`sign_in`"},
+        {"response_headers: {content-length: '1'}", "only nginx and the backend"},
+        {"response_headers: {A: \"b\\r\\nSet-Cookie: c\"}", "response_headers"},
+        {"response_headers: {'A B': c}", "the name of a header"},
+        {"response_headers: {A: b, a: c}", "listed twice"},
+        {"timeout: 1s", "2s"},
+        {"max_body_size: -1", "size"},
+        {"routes: [{prefix: /a, redirect: /a/b}]", "below the prefix"},
+        {"routes: [{prefix: /a, redirect: '/\\evil.example'}]", "expected a path"},
+        {"routes: [{prefix: /a, redirect: /b, service: api}]", "both"},
+        {"routes: [{prefix: /a, login: none}, {prefix: /a/b, service: shop, strip: true}]\n "
+         " " LOGIN,
+         "every page"},
+    };
+    HM_EACH(rows, HM_COUNT(rows), row) {
+        HM_LOCAL(hm_buf, text);
+        HM_LOCAL(hm_site_file, file);
+        HM_LOCAL(hm_conf_errors, errors);
+        hm_buf_printf(&text, "sites:\n- name: a.example\n  service: shop\n  allow: any\n  %s\n",
+                      row->keys);
+        assert_false(hm_site_file_parse(&file, "sites.yaml", hm_buf_view(&text), &errors));
+        hm_buf_clear(&text);
+        hm_conf_errors_print(&errors, &text);
+        if (!strstr(hm_buf_text(&text), "sites.yaml:5:") ||
+            !strstr(hm_buf_text(&text), row->message)) {
+            fail_msg("%s: %s", row->keys, hm_buf_text(&text));
+        }
+    }
+}

@@ -629,10 +629,6 @@ static int announce_instance(struct hm_invocation *invocation)
     if (hm_change_is_applied(&reply)) {
         effect.mixes_protocols = hm_setting_warnings_print(&invocation->client, &own->announce,
                                                            reply.change_report.index);
-        if (own->announce.vhosts_count && has_role(&reply.change_report, "nginx")) {
-            hm_review_print(&invocation->client, "nginx", HM_LOGIN_REVIEW_REQUEST,
-                            hm_name_bytes(&own->announce.service));
-        }
     }
     code = hm_health_wait_and_print(invocation, &request, &reply, &effect,
                                     own->announce.service.text, "");

@@ -1,0 +1,103 @@
+#include "modules/control/declared_sites/login_support.h"
+
+#include "core/node/module_sites.h"
+#include "core/output/json.h"
+#include "core/state/declared_sites.h"
+#include "core/state/site_changes.h"
+#include "modules/lib/nginx_protocol/local_config.h"
+
+#include <hivemind/sites.h>
+
+#define NODES_MAX       32u
+#define PLACE_BYTES_MAX 512u
+#define WARNINGS_MAX    64u
+
+/* Appends the line "NODE FILE:LINE" for the live nginx nodes that lack the location for logins. */
+static void list_unprepared_nodes(const struct hm_module_ctx *ctx, struct hm_buf *out)
+{
+    const struct hm_view *view = hm_state_view(hm_module_state_machine(ctx));
+    size_t count = 0;
+    HM_EACH(view->members.items, view->members.count, member) {
+        if (count == NODES_MAX || !hm_member_has_role(*member, HM_NGINX_ROLE) ||
+            hm_member_has_role(*member, HM_NGINX_NO_SITES)) {
+            continue;
+        }
+        const struct hm_name name = hm_name_lower(&(*member)->name);
+        const struct hm_record *record =
+            hm_records_of(&view->records, HM_LOCAL_CONFIG_SCOPE, hm_name_bytes(&name));
+        struct hm_bytes rest = record ? record->value : (struct hm_bytes){0}, line;
+        if (hm_text_line(&rest, &line) && line.size <= PLACE_BYTES_MAX && hm_utf8_is_plain(line) &&
+            hm_text_is(hm_text_word(&line), HM_LOCAL_CONFIG_NO_LOGIN)) {
+            hm_buf_printf(out, "%s%.*s\n", name.text, HM_TEXT(line));
+            count++;
+        }
+    }
+}
+
+static void add_effects(const struct hm_module_ctx *ctx, struct hm_bytes site, json_t *effects)
+{
+    HM_LOCAL(hm_buf, nodes);
+    list_unprepared_nodes(ctx, &nodes);
+    struct hm_bytes rest = hm_buf_view(&nodes);
+    for (struct hm_bytes line; hm_text_line(&rest, &line);) {
+        HM_LOCAL(hm_buf, message);
+        struct hm_bytes node = hm_text_word(&line);
+        hm_buf_printf(&message,
+                      "%.*s would return status 502 on %.*s, whose `server` block in%.*s cannot "
+                      "check a login. Update that configuration; see `hivemind help login`",
+                      HM_TEXT(site), HM_TEXT(node), HM_TEXT(line));
+        json_array_append_new(effects,
+                              json_pack("{s:s, s:s, s:o, s:s, s:o}", "kind", "outage", "severity",
+                                        HM_SITE_SEVERITY_FORCE, "site", hm_json_text(site), "path",
+                                        "/", "message", hm_json_text(hm_buf_view(&message))));
+    }
+}
+
+void hm_login_support_review(const struct hm_module_ctx *ctx, const struct hm_site_batch *batch,
+                             json_t *effects, json_t *warnings)
+{
+    struct hm_bytes first = {0};
+    HM_EACH(batch->names, batch->name_count, planned) {
+        const struct hm_site_declaration *site = &planned->after.site;
+        if (planned->after.target.size || !hm_site_has_login(site)) {
+            continue;
+        }
+        HM_LOCAL(hm_arena, arena);
+        struct hm_declared_name old = {0};
+        (void)hm_declared_name_find(hm_module_records(ctx), planned->name, &arena, &old);
+        if (first.size == 0 && !hm_site_has_login(&old.site)) {
+            first = planned->name;
+        }
+        if (hm_site_options_login(&site->options) && !hm_site_options_login(&old.site.options) &&
+            json_array_size(warnings) < WARNINGS_MAX) {
+            json_array_append_new(
+                warnings, json_sprintf("the login of %.*s also closes any nginx upstream with "
+                                       "service=%s, including TCP and UDP proxies",
+                                       HM_TEXT(planned->name), site->service.text));
+        }
+    }
+    if (first.size) {
+        add_effects(ctx, first, effects);
+    }
+}
+
+void hm_login_support_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    HM_LOCAL(hm_buf, nodes);
+    const struct hm_records *records = hm_module_records(ctx);
+    const struct hm_range uses = hm_records_range(records, HM_SCOPE_SITE_USES);
+    struct hm_name checked = {0};
+    bool has_login = false;
+    for (size_t i = uses.first; i < uses.end && !has_login; i++) {
+        const struct hm_name service = hm_site_use_service(records->items[i]->key);
+        if (!hm_name_equal(&service, &checked)) {
+            const struct hm_range logins = hm_site_uses_of(records, &service, HM_SITE_USE_LOGIN);
+            has_login = logins.first < logins.end;
+            checked = service;
+        }
+    }
+    if (has_login) {
+        list_unprepared_nodes(ctx, &nodes);
+    }
+    hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&nodes)});
+}

@@ -1,0 +1,30 @@
+/* The request headers from which a backend learns who the user is. On a site with the key `login`,
+ * only the login service can set these headers. */
+#pragma once
+
+#include <ngx_config.h>
+#include <ngx_core.h>
+#include <ngx_http.h>
+
+#include <stdbool.h>
+
+#pragma GCC visibility push(hidden)
+
+/* Replaces the headers of a main request with the client's headers, except those that could carry
+ * an identity. Then adds the identity in `answer`, the response headers of a login service, unless
+ * `answer` is NULL. Returns false if memory is exhausted; the request must then fail. */
+bool ngx_http_hivemind_set_identity(ngx_http_request_t *r, const ngx_list_t *answer);
+/* Returns true if ngx_http_hivemind_set_identity has replaced the headers of the main request. */
+bool ngx_http_hivemind_has_trusted_headers(const ngx_http_request_t *r);
+/* Returns the headers as the client has sent them. Allowlists need the forwarding headers that
+ * ngx_http_hivemind_set_identity removes. */
+const ngx_list_part_t *ngx_http_hivemind_client_headers(const ngx_http_request_t *r);
+
+/* Returns true if the header has this name, ignoring case. */
+static inline bool ngx_http_hivemind_header_is(const ngx_table_elt_t *header, const char *name)
+{
+    return header->key.len == ngx_strlen(name) &&
+           ngx_strncasecmp(header->key.data, (u_char *)name, header->key.len) == 0;
+}
+
+#pragma GCC visibility pop

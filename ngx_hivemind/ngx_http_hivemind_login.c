@@ -1,0 +1,260 @@
+#include "ngx_hivemind/ngx_http_hivemind_login.h"
+
+#include "modules/lib/nginx_protocol/local_config.h"
+#include "ngx_hivemind/ngx_http_hivemind_cache.h"
+#include "ngx_hivemind/ngx_http_hivemind_identity.h"
+#include "ngx_hivemind/ngx_http_hivemind_outcome.h"
+#include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
+#include "ngx_hivemind/ngx_http_hivemind_site_options.h"
+
+enum stage { STAGE_RUNNING, STAGE_ENDED, STAGE_ADMITTED, STAGE_REFUSED };
+
+/* A check is a cleanup entry of the request's pool, and so survives internal redirects. */
+struct check {
+    enum stage stage;
+    struct hm_site_login login; /* a copy in the pool */
+    uint32_t site;              /* the site's number and traits */
+    unsigned traits;
+    const ngx_http_upstream_t *upstream; /* NULL until the check is routed to the login service */
+    ngx_int_t status;                    /* for STAGE_REFUSED */
+    ngx_http_post_subrequest_t completion;
+};
+
+static void keep_check(void *data)
+{
+}
+
+/* Returns the newest check of the main request, or NULL. */
+static struct check *find_check(const ngx_http_request_t *r)
+{
+    for (const ngx_pool_cleanup_t *cleanup = r->pool->cleanup; cleanup; cleanup = cleanup->next) {
+        if (cleanup->handler == keep_check) {
+            return cleanup->data;
+        }
+    }
+    return NULL;
+}
+
+/* A login service may decide by the name of the site, so a verdict holds for one site only. */
+static bool is_admitted(const struct check *check, const struct hm_site *site,
+                        const struct hm_site_login *login)
+{
+    return check && check->stage == STAGE_ADMITTED && check->site == site->number &&
+           hm_site_login_equal(&check->login, login);
+}
+
+/* ---- the subrequest ---- */
+
+static bool copy_text(ngx_pool_t *pool, struct hm_bytes *text)
+{
+    if (text->size == 0) {
+        return true;
+    }
+    text->data = ngx_pstrdup(pool, &(ngx_str_t){text->size, (u_char *)text->data});
+    return text->data != NULL;
+}
+
+static ngx_int_t begin_check(ngx_http_request_t *r, const struct hm_site *site,
+                             const struct hm_site_login *login)
+{
+    static ngx_str_t location = ngx_string(HM_NGINX_LOGIN_LOCATION);
+    ngx_pool_cleanup_t *cleanup = ngx_pool_cleanup_add(r->pool, sizeof(struct check));
+    ngx_http_request_body_t *no_body = ngx_pcalloc(r->pool, sizeof *no_body);
+    if (cleanup == NULL || no_body == NULL) {
+        return NGX_HTTP_INTERNAL_SERVER_ERROR;
+    }
+    struct check *check = cleanup->data;
+    *check = (struct check){.stage = STAGE_REFUSED,
+                            .login = *login,
+                            .site = site->number,
+                            .traits = site->traits,
+                            .status = NGX_HTTP_INTERNAL_SERVER_ERROR,
+                            .completion = {ngx_http_hivemind_end_login_check, check}};
+    cleanup->handler = keep_check;
+    ngx_http_request_t *subrequest;
+    if (!copy_text(r->pool, &check->login.path) || !copy_text(r->pool, &check->login.sign_in) ||
+        ngx_http_subrequest(r, &location, NULL, &subrequest, &check->completion,
+                            NGX_HTTP_SUBREQUEST_WAITED) != NGX_OK) {
+        return check->status;
+    }
+    subrequest->request_body = no_body;
+    subrequest->header_only = 1;
+    subrequest->error_page = 1; /* disables `error_page` */
+    check->stage = STAGE_RUNNING;
+    return NGX_AGAIN;
+}
+
+ngx_int_t ngx_http_hivemind_prepare_login_check(ngx_http_request_t *r)
+{
+    const struct check *check = r->post_subrequest->data;
+    const ngx_http_core_loc_conf_t *location =
+        ngx_http_get_module_loc_conf(r, ngx_http_core_module);
+    if (!hm_text_is((struct hm_bytes){location->name.data, location->name.len},
+                    HM_NGINX_LOGIN_LOCATION)) {
+        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                      "hivemind: cannot check the login of \"%V\": the server has no \"location "
+                      "= " HM_NGINX_LOGIN_LOCATION "\", or rewrites that path. Include the snippet "
+                      "hivemind-site.conf in the server; see `hivemind help login`",
+                      &r->headers_in.server);
+        return NGX_HTTP_BAD_GATEWAY;
+    }
+    u_char *path = (u_char *)check->login.path.data, *end = path + check->login.path.size;
+    u_char *query = ngx_strlchr(path, end, '?');
+    r->uri = (ngx_str_t){(query ? query : end) - path, path};
+    if (query) {
+        r->args = (ngx_str_t){end - query - 1, query + 1};
+    }
+    return NGX_DECLINED;
+}
+
+void ngx_http_hivemind_route_login_check(ngx_http_request_t *r, struct hm_balance_target *target)
+{
+    struct check *check = r->post_subrequest->data;
+    check->upstream = r->upstream;
+    target->service = check->login.service;
+    target->site = NGX_HIVEMIND_ROUTED_SITE;
+    target->traits = hm_destination_of_route(check->traits).traits;
+}
+
+/* nginx may call this handler more than once. */
+ngx_int_t ngx_http_hivemind_end_login_check(ngx_http_request_t *r, void *data, ngx_int_t result)
+{
+    struct check *check = data;
+    if (check->stage == STAGE_RUNNING) {
+        check->stage = STAGE_ENDED;
+    }
+    return result;
+}
+
+/* ---- the verdict ---- */
+
+/* Passes all headers with this name from the login service to the client. Returns their number, or
+ * NGX_ERROR. */
+static ngx_int_t pass_headers(ngx_http_request_t *r, const struct check *check, const char *name)
+{
+    ngx_int_t count = 0;
+    const ngx_list_part_t *part = &check->upstream->headers_in.headers.part;
+    for (; part; part = part->next) {
+        HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
+            if (!ngx_http_hivemind_header_is(header, name)) {
+                continue;
+            }
+            ngx_table_elt_t *copy = ngx_http_hivemind_add_header(r, name, "");
+            if (copy == NULL) {
+                return NGX_ERROR;
+            }
+            copy->value = header->value;
+            count++;
+        }
+    }
+    return count;
+}
+
+/* oauth2-proxy rejects a URL outside its --whitelist-domain, so a page of the same site gets only
+ * the path and the query. */
+static ngx_int_t redirect_to_sign_in(ngx_http_request_t *r, struct hm_bytes sign_in)
+{
+    HM_LOCAL(hm_buf, target);
+    HM_LOCAL(hm_buf, url);
+    if (sign_in.data[0] == '/') {
+        ngx_http_hivemind_write_origin(r, &url);
+    } else {
+        ngx_http_hivemind_write_origin(r, &target);
+    }
+    hm_buf_append(&target, r->unparsed_uri.data, r->unparsed_uri.len);
+    hm_buf_printf(&url, "%.*s%crd=", HM_TEXT(sign_in),
+                  memchr(sign_in.data, '?', sign_in.size) ? '&' : '?');
+    ngx_http_hivemind_write_escaped(hm_buf_view(&target), NGX_ESCAPE_URI_COMPONENT, &url);
+    return ngx_http_hivemind_redirect(r, NGX_HTTP_MOVED_TEMPORARILY, hm_buf_view(&url), "no-store");
+}
+
+static ngx_int_t ask_for_credentials(ngx_http_request_t *r, const struct check *check)
+{
+    ngx_int_t status = ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_REQUIRED);
+    if (check->login.sign_in.size && r->method == NGX_HTTP_GET &&
+        ngx_http_hivemind_has_header(r, "accept", "text/html")) {
+        return redirect_to_sign_in(r, check->login.sign_in);
+    }
+    return pass_headers(r, check, "WWW-Authenticate") == NGX_ERROR ? NGX_HTTP_INTERNAL_SERVER_ERROR
+                                                                   : status;
+}
+
+/* Returns NGX_OK, or the status for the client. */
+static ngx_int_t apply_answer(ngx_http_request_t *r, const struct check *check)
+{
+    /* The status of the subrequest may come from nginx, which even turns a response without a
+     * status line into 200. `status_n` is set before the headers are known to be complete. */
+    const ngx_http_upstream_t *upstream = check->upstream;
+    ngx_uint_t status = upstream && upstream->header_sent ? upstream->headers_in.status_n : 0;
+    if (status >= NGX_HTTP_OK && status < NGX_HTTP_SPECIAL_RESPONSE) {
+        bool is_applied = ngx_http_hivemind_set_identity(r, &upstream->headers_in.headers) &&
+                          pass_headers(r, check, "Set-Cookie") != NGX_ERROR;
+        return is_applied ? NGX_OK : NGX_HTTP_INTERNAL_SERVER_ERROR;
+    }
+    if (status == NGX_HTTP_FORBIDDEN) {
+        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_DENIED);
+    }
+    if (status == NGX_HTTP_UNAUTHORIZED) {
+        return ask_for_credentials(r, check);
+    }
+    if ((status == NGX_HTTP_MOVED_TEMPORARILY || status == NGX_HTTP_SEE_OTHER) &&
+        pass_headers(r, check, "Location") > 0 &&
+        pass_headers(r, check, "Set-Cookie") != NGX_ERROR) {
+        (void)ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_REQUIRED);
+        return status;
+    }
+    if (status) {
+        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                      "hivemind: the login service \"%s\" has answered %*s with the unexpected "
+                      "status %ui. Check the `path` of the login",
+                      check->login.service.text, check->login.path.size, check->login.path.data,
+                      status);
+    } else {
+        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                      "hivemind: no valid answer from the login service \"%s\"",
+                      check->login.service.text);
+    }
+    return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_FAILED);
+}
+
+/* ---- requests ---- */
+
+bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struct hm_site *site,
+                                        const struct hm_site_login *login)
+{
+    const struct check *check = find_check(r);
+    if (login) {
+        return is_admitted(check, site, login);
+    }
+    return ngx_http_hivemind_has_trusted_headers(r) && (!check || check->stage == STAGE_ADMITTED);
+}
+
+ngx_int_t ngx_http_hivemind_require_login(ngx_http_request_t *r, const struct hm_site *site,
+                                          const struct hm_site_login *login)
+{
+    struct check *check = find_check(r);
+    if (r != r->main) { /* for example, a page that includes a protected page */
+        return !login || is_admitted(check, site, login)
+                   ? NGX_OK
+                   : ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_DENIED);
+    }
+    if (!ngx_http_hivemind_has_trusted_headers(r) && !ngx_http_hivemind_set_identity(r, NULL)) {
+        return NGX_HTTP_INTERNAL_SERVER_ERROR;
+    }
+    if (check && check->stage == STAGE_RUNNING) {
+        return NGX_AGAIN;
+    }
+    if (check && check->stage == STAGE_ENDED) {
+        check->status = apply_answer(r, check);
+        check->stage = check->status == NGX_OK ? STAGE_ADMITTED : STAGE_REFUSED;
+        if (check->stage == STAGE_REFUSED) {
+            return check->status;
+        }
+    }
+    if (!login || is_admitted(check, site, login)) {
+        return NGX_OK;
+    }
+    ngx_http_hivemind_bypass_cache(r);
+    /* `error_page` repeats the phase, but gives a refused client no second check. */
+    return check && check->stage == STAGE_REFUSED ? check->status : begin_check(r, site, login);
+}
