@@ -10,8 +10,9 @@ struct hm_conf {
     struct hm_conf_node *root; /* root of the configuration tree; never NULL */
     uint32_t documents;        /* files read so far */
     bool is_yaml;              /* the current document is YAML, so errors may explain YAML */
-    bool is_truncated;         /* a file could not be read to its end, so missing keys are not
-                         reported */
+    bool allows_aliases;
+    bool is_truncated; /* a file could not be read to its end, so missing keys are not
+                 reported */
 };
 
 /* Adds a node to `parent` (may be NULL) for the row `key`, in the given shape. */

@@ -351,6 +351,11 @@ struct hm_conf *hm_conf_new(const struct hm_conf_schema *schema, enum hm_conf_mo
     return conf;
 }
 
+void hm_conf_allow_aliases(struct hm_conf *conf)
+{
+    conf->allows_aliases = true;
+}
+
 static void read_file(struct reader *reader)
 {
     hm_conf_events_advance(&reader->events); /* stream start */
@@ -406,6 +411,7 @@ void hm_conf_add(struct hm_conf *conf, const char *file, struct hm_bytes text,
     }
     struct reader reader = {.conf = conf, .errors = errors};
     hm_conf_events_init(&reader.events, start, text, errors);
+    reader.events.allows_aliases = conf->allows_aliases;
     read_file(&reader);
     conf->is_truncated |= reader.events.has_ended;
     hm_conf_events_fini(&reader.events);

@@ -38,6 +38,10 @@ enum hm_conf_mode {
 /* Creates an empty configuration. The schema must outlive it. */
 struct hm_conf *hm_conf_new(const struct hm_conf_schema *schema, enum hm_conf_mode mode);
 
+/* Lets the files use YAML anchors and aliases. An alias can only repeat an earlier, complete value
+ * of the same file. With its aliases expanded, a file has the same limits as any other file. */
+void hm_conf_allow_aliases(struct hm_conf *conf);
+
 /* Parses another file. `file` is its name for error messages. Lists are appended and maps are
  * merged. A scalar may be set only once, and the error for a duplicate points to the first
  * definition. Invalid values are omitted from the tree and reported in `errors`. */

@@ -27,9 +27,19 @@ void hm_conf_events_init(struct hm_conf_events *events, struct hm_conf_origin st
                                  text.size);
 }
 
+static void release_event(struct hm_conf_events *events)
+{
+    if (events->is_replayed) {
+        events->event = (yaml_event_t){0};
+        events->is_replayed = false;
+    }
+    yaml_event_delete(&events->event);
+}
+
 void hm_conf_events_fini(struct hm_conf_events *events)
 {
-    yaml_event_delete(&events->event);
+    release_event(events);
+    hm_yaml_anchors_fini(&events->anchors);
     yaml_parser_delete(&events->yaml);
 }
 
@@ -133,16 +143,22 @@ static void check_limits(struct hm_conf_events *events)
     if (start || event->type == YAML_SCALAR_EVENT) {
         events->values++;
     }
-    if (events->depth > DEPTH_MAX) {
+    if (events->is_replayed && event->type == YAML_SCALAR_EVENT) {
+        events->replayed_bytes += event->data.scalar.length;
+    }
+    if (events->replayed_bytes > HM_CONF_BYTES_MAX) {
+        give_up(events, hm_conf_events_origin(events),
+                "the aliases repeat more than 4 MiB of text");
+    } else if (events->depth > DEPTH_MAX) {
         give_up(events, hm_conf_events_origin(events), "nested deeper than 32 levels");
     } else if (events->values > HM_CONF_VALUES_MAX) {
         give_up(events, hm_conf_events_origin(events), "more than 262144 values in one file");
     }
 }
 
-/* Refuses aliases, because a small file could expand to a huge one, and tags, because they change
- * the type of a value. */
-static void refuse_extras(struct hm_conf_events *events)
+/* Refuses tags, because they change the type of a value, and aliases unless they are allowed.
+ * Returns the event's anchor, or NULL. */
+static const char *check_extras(struct hm_conf_events *events)
 {
     const yaml_event_t *event = &events->event;
     const yaml_char_t *anchor = NULL, *tag = NULL;
@@ -160,11 +176,37 @@ static void refuse_extras(struct hm_conf_events *events)
     if (event->type == YAML_ALIAS_EVENT) {
         hm_conf_error(events->errors, &at,
                       "aliases (*name) are not supported: write the value explicitly");
-    } else if (anchor) {
+    } else if (anchor && !events->allows_aliases) {
         hm_conf_error(events->errors, &at, "anchors (&name) are not supported: remove the anchor");
     } else if (tag) {
         hm_conf_error(events->errors, &at, "tags (!name) are not supported: remove the tag");
     }
+    return (const char *)anchor;
+}
+
+/* Moves to the next event of the file or of an alias. Returns false after an error. */
+static bool read_event(struct hm_conf_events *events)
+{
+    release_event(events);
+    events->is_replayed = hm_yaml_anchors_replay(&events->anchors, &events->event);
+    if (events->is_replayed) {
+        return true;
+    }
+    if (!yaml_parser_parse(&events->yaml, &events->event)) {
+        report_syntax_error(events);
+        return false;
+    }
+    if (events->event.type != YAML_ALIAS_EVENT || !events->allows_aliases) {
+        return true;
+    }
+    if (!hm_yaml_anchors_begin_replay(&events->anchors,
+                                      (const char *)events->event.data.alias.anchor)) {
+        give_up(events, hm_conf_events_origin(events),
+                "the alias (*name) names no earlier, complete value of this file: add the anchor "
+                "(&name) above, or quote a value that begins with *");
+        return false;
+    }
+    return read_event(events);
 }
 
 /* Presents a token as an event, which borrows the token's text. A scalar counts as quoted, so that
@@ -201,13 +243,15 @@ void hm_conf_events_advance(struct hm_conf_events *events)
         check_limits(events);
         return;
     }
-    yaml_event_delete(&events->event);
-    if (!yaml_parser_parse(&events->yaml, &events->event)) {
-        report_syntax_error(events);
+    if (!read_event(events)) {
         return;
     }
-    refuse_extras(events);
+    const char *anchor = check_extras(events);
     check_limits(events);
+    if (events->allows_aliases && !events->has_ended &&
+        !hm_yaml_anchors_record(&events->anchors, &events->event, anchor, events->depth)) {
+        give_up(events, hm_conf_events_origin(events), "more than 1024 anchors in one file");
+    }
 }
 
 bool hm_conf_events_at(const struct hm_conf_events *events, yaml_event_type_t type)

@@ -6,6 +6,7 @@
 #include "core/base/bytes.h"
 #include "core/conf/error_list.h"
 #include "core/conf/parser.h"
+#include "core/conf/yaml_anchors.h"
 
 #include <yaml.h>
 
@@ -18,7 +19,11 @@ struct hm_conf_events {
     yaml_event_t event; /* the current event; meaningless once `has_ended` is set */
     unsigned depth;     /* open maps and lists, including the current one */
     size_t values;
-    bool has_ended; /* a syntax error or a limit was reported, and reading has ended */
+    size_t replayed_bytes; /* in the scalars that aliases have repeated */
+    bool allows_aliases;   /* may be set before the first advance */
+    struct hm_yaml_anchors anchors;
+    bool is_replayed; /* `event` comes from an alias, and borrows its text from `anchors` */
+    bool has_ended;   /* a syntax error or a limit was reported, and reading has ended */
 };
 
 /* Starts reading. `text` and the file name of `start` must outlive `events`. The first event comes

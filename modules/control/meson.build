@@ -16,6 +16,7 @@ module = {
     'declared_sites/effect_text.c',
     'declared_sites/login_support.c',
     'declared_sites/page_comparison.c',
+    'declared_sites/site_arguments.c',
     'declared_sites/site_command.c',
     'declared_sites/site_comparison.c',
     'declared_sites/site_listing.c',

@@ -2,10 +2,9 @@
 #include "core/base/utf8.h"
 #include "core/cli/framework/plugin_loading/module_commands.h"
 #include "core/cli/framework/reviews.h"
-#include "core/conf/parser.h"
-#include "core/conf/plain_file.h"
 #include "core/output/json.h"
 #include "modules/control/commands.h"
+#include "modules/control/declared_sites/site_arguments.h"
 #include "modules/control/nginx_report.h"
 #include "modules/lib/sites/site_operation.h"
 
@@ -13,11 +12,11 @@ enum { KEY_DRY_RUN = 256, KEY_PRUNE, KEY_FORCE, KEY_TAKE_OVER };
 
 /* ---- requests ---- */
 
-static int report_error(struct hm_cli *cli, struct hm_site_operation *operation)
+static int report_error(struct hm_site_operation *operation)
 {
     HM_LOCAL(hm_buf, reason);
-    if (operation->error_line) {
-        hm_buf_printf(&reason, "%s:%u: ", hm_cli_arg(cli, 0), operation->error_line);
+    if (operation->error_place) {
+        hm_buf_printf(&reason, "%s: ", operation->error_place);
     }
     hm_buf_append_text(&reason, hm_buf_text(&operation->error));
     return hm_print_status_error((uint16_t)operation->status, hm_buf_view(&reason));
@@ -39,7 +38,7 @@ static int run_until(struct hm_cli *cli, struct hm_site_operation *operation,
         hm_site_operation_input(operation, &reply);
     }
     return operation->status == HM_OK || operation->requires_force ? EXIT_OK
-                                                                   : report_error(cli, operation);
+                                                                   : report_error(operation);
 }
 
 /* ---- output ---- */
@@ -121,7 +120,7 @@ static int report_refusal(struct hm_cli *cli, struct hm_site_operation *operatio
         print_plan(stdout, operation);
     }
     print_effects(stderr, operation, HM_SITE_SEVERITY_FORCE, NULL, "error: ");
-    return report_error(cli, operation);
+    return report_error(operation);
 }
 
 static int report_change(struct hm_cli *cli, const struct hm_site_operation *operation)
@@ -191,8 +190,9 @@ static int change_sites(struct hm_cli *cli, struct hm_site_operation *operation)
     } else if (prompts) {
         print_plan(stderr, operation);
     }
-    if (prompts && !hm_cli_confirm(cli, "--prune deletes every declared site that this file omits, "
-                                        "including the sites of other files.")) {
+    if (prompts &&
+        !hm_cli_confirm(cli, "--prune deletes every declared site that these files omit, "
+                             "including the sites of other files.")) {
         return EXIT_FAILED;
     }
     if (operation->is_dry_run || operation->plan.count == 0) {
@@ -203,45 +203,27 @@ static int change_sites(struct hm_cli *cli, struct hm_site_operation *operation)
     return code == EXIT_OK ? report_change(cli, operation) : code;
 }
 
-static int read_text(struct hm_cli *cli, const char *path, struct hm_buf *text)
-{
-    if (strcmp(path, "-") == 0) {
-        int code = hm_read_standard_input(HM_CONF_BYTES_MAX, text);
-        if (code == EXIT_OK && text->size > HM_CONF_BYTES_MAX) {
-            return hm_cli_error(cli, HM_TOO_LARGE,
-                                "cannot read the site file: it exceeds %zu "
-                                "bytes. Apply the sites in several files",
-                                (size_t)HM_CONF_BYTES_MAX);
-        }
-        return code;
-    }
-    const char *error = hm_plain_file_read(path, HM_CONF_BYTES_MAX, text, &(struct stat){0});
-    if (error) {
-        return hm_cli_error(cli, HM_BAD_CONFIG,
-                            "cannot read %s: %s. Name a site file, or - for standard input", path,
-                            error);
-    }
-    return EXIT_OK;
-}
-
 static int run_apply(struct hm_cli *cli)
 {
-    const char *path = hm_cli_arg(cli, 0);
     HM_LOCAL(hm_site_operation, operation);
-    HM_LOCAL(hm_conf_errors, errors);
-    HM_LOCAL(hm_buf, text);
-    int code = read_text(cli, path, &text);
+    operation.verb = HM_SITE_VERB_APPLY;
+    int code = hm_site_arguments_read(cli, &operation.file);
+    return code == EXIT_OK ? change_sites(cli, &operation) : code;
+}
+
+static int run_check(struct hm_cli *cli)
+{
+    HM_LOCAL(hm_site_file, file);
+    int code = hm_site_arguments_read(cli, &file);
     if (code != EXIT_OK) {
         return code;
     }
-    if (!hm_site_file_parse(&operation.file, path, hm_buf_view(&text), &errors)) {
-        HM_LOCAL(hm_buf, lines);
-        hm_conf_errors_print(&errors, &lines);
-        fputs(hm_buf_text(&lines), stderr);
-        return hm_cli_error(cli, HM_BAD_CONFIG, "the site file is invalid; nothing was changed");
+    if (prints_json(cli)) {
+        hm_json_print(json_pack("{s:I}", "sites", (json_int_t)file.count));
+    } else {
+        hm_cli_print(cli, "%zu valid site%s", file.count, file.count == 1 ? "" : "s");
     }
-    operation.verb = HM_SITE_VERB_APPLY;
-    return change_sites(cli, &operation);
+    return EXIT_OK;
 }
 
 static int run_delete(struct hm_cli *cli)
@@ -387,7 +369,7 @@ static int run_schema(struct hm_cli *)
 
 static const struct hm_cli_option apply_options[] = {
     {"dry-run", KEY_DRY_RUN, NULL, "Check the file and print the difference, but change nothing"},
-    {"prune", KEY_PRUNE, NULL, "Delete the declared sites that the file omits"},
+    {"prune", KEY_PRUNE, NULL, "Delete the declared sites that the files omit"},
     {"force", KEY_FORCE, NULL,
      "Accept an outage, a page that opens as a side effect, or a deleted allowlist or login"},
     {"take-over", KEY_TAKE_OVER, NULL, "Declare names that belong to another service"},
@@ -397,12 +379,13 @@ static const struct hm_cli_option apply_options[] = {
 
 static const struct hm_cli_command apply_command = {
     .name = "apply",
-    .arguments = "FILE",
-    .help = "declare the sites in a file",
+    .arguments = "FILE..",
+    .help = "declare the sites in files",
     .doc =
         "Declare the sites in FILE, with their routes, allowlists, logins and options. FILE is "
         "YAML "
-        "or JSON; - reads standard input. The command prints the difference, and commits all "
+        "or JSON; - reads standard input. For a directory, the command reads the files *.yaml, "
+        "*.yml and *.json. The command prints the difference, and commits all "
         "changes or none. Without --force, it refuses a change that takes a served name down, or "
         "that opens a restricted page where the file omits `allow` or `login`.\vRun the command on "
         "a "
@@ -412,6 +395,17 @@ static const struct hm_cli_command apply_command = {
     .example = "sites.yaml",
     .options = apply_options,
     .run = run_apply,
+};
+
+static const struct hm_cli_command check_command = {
+    .name = "check",
+    .arguments = "FILE..",
+    .help = "validate site files without a cluster",
+    .doc = "Validate the files or directories as `site apply` does, for example in a pull request. "
+           "The command needs no node. To compare the files with the cluster too, use `site apply "
+           "--dry-run`.",
+    .example = "sites.yaml",
+    .run = run_check,
 };
 
 static const struct hm_cli_command export_command = {
@@ -457,5 +451,6 @@ static const struct hm_cli_command schema_command = {
 };
 
 const struct hm_cli_command *const hm_site_commands[] = {
-    &apply_command, &export_command, &list_command, &delete_command, &schema_command, NULL,
+    &apply_command,  &check_command, &export_command, &list_command, &delete_command,
+    &schema_command, NULL,
 };

@@ -175,18 +175,18 @@ static const struct hm_conf_node *locate_error(const struct hm_conf_node *map,
     return key && hm_conf_is_set(node, key) ? hm_conf_get(node, key) : node;
 }
 
-/* `lines` maps each name that the file has used so far to its line. */
-static void check_unique(json_t *lines, struct hm_bytes name, const struct hm_conf_node *node,
+static void check_unique(json_t *places, struct hm_bytes name, const struct hm_conf_node *node,
                          struct hm_conf_errors *errors)
 {
     const char *key = (const char *)name.data; /* hm_site_copy_name has terminated the text */
-    json_t *first = json_object_get(lines, key);
+    json_t *first = json_object_get(places, key);
     if (first) {
-        hm_conf_error(errors, &node->origin,
-                      "%s is already declared in line %lld: remove one entry", key,
-                      (long long)json_integer_value(first));
+        hm_conf_error(errors, &node->origin, "%s is already declared in %s: remove one entry", key,
+                      json_string_value(first));
     } else {
-        json_object_set_new(lines, key, json_integer(node->origin.line));
+        HM_LOCAL(hm_buf, place);
+        hm_buf_printf(&place, "%s:%u", node->origin.file, node->origin.line);
+        json_object_set_new(places, key, hm_json_text(hm_buf_view(&place)));
     }
 }
 
@@ -207,7 +207,7 @@ static void check_aliases(const struct hm_site_declaration *site, const struct h
 }
 
 static void check_site(const struct hm_site_declaration *site, const struct hm_conf_node *map,
-                       json_t *lines, struct hm_conf_errors *errors)
+                       json_t *places, struct hm_conf_errors *errors)
 {
     struct hm_site_error error;
     if (!hm_site_declaration_is_valid(site, &error)) {
@@ -216,10 +216,10 @@ static void check_site(const struct hm_site_declaration *site, const struct hm_c
         return;
     }
     check_aliases(site, map, errors);
-    check_unique(lines, site->name, hm_conf_get(map, "name"), errors);
+    check_unique(places, site->name, hm_conf_get(map, "name"), errors);
     const struct hm_conf_node *item = hm_conf_first(map, "redirects");
     HM_EACH(site->redirects, site->redirects_count, redirect) {
-        check_unique(lines, redirect->name, item, errors);
+        check_unique(places, redirect->name, item, errors);
         item = item->next;
     }
 }
@@ -227,7 +227,9 @@ static void check_site(const struct hm_site_declaration *site, const struct hm_c
 bool hm_site_file_read(struct hm_site_file *file, const struct hm_conf_node *root,
                        struct hm_conf_errors *errors)
 {
-    json_auto_t *lines = json_object();
+    if (!file->places) {
+        file->places = json_object();
+    }
     const struct hm_conf_node *list = hm_conf_get(root, "sites");
     /* With --prune, a truncated file from a failed generator would delete every site. */
     if (!hm_conf_is_set(root, "sites")) {
@@ -237,17 +239,15 @@ bool hm_site_file_read(struct hm_site_file *file, const struct hm_conf_node *roo
         hm_conf_error(errors, &list->origin,
                       "the key 'sites' has no value: to declare no site, write `sites: []`");
     }
-    file->lines = hm_arena_alloc(&file->arena, list->count, sizeof *file->lines);
     for (const struct hm_conf_node *map = list->first; map; map = map->next) {
         struct hm_site_declaration site = read_site(&file->arena, map, errors);
-        check_site(&site, map, lines, errors);
+        check_site(&site, map, file->places, errors);
         hm_site_declaration_sort(&site);
         hm_site_options_sort(&site.options);
         HM_EACH(site.routes, site.routes_count, route) {
             hm_site_options_sort(&route->options);
         }
         file->has_exclusive = file->has_exclusive || hm_conf_is_set(map, "exclusive");
-        file->lines[file->count] = map->origin.line;
         HM_APPEND(file->sites, file->count) = site;
     }
     return errors->count == 0;
@@ -257,6 +257,7 @@ bool hm_site_file_parse(struct hm_site_file *file, const char *name, struct hm_b
                         struct hm_conf_errors *errors)
 {
     struct hm_conf *conf = hm_conf_new(&hm_site_file_schema, HM_CONF_STRICT);
+    hm_conf_allow_aliases(conf);
     hm_conf_add(conf, name, text, errors);
     bool is_valid = hm_conf_finish(conf, errors) == HM_OK &&
                     hm_site_file_read(file, hm_conf_root(conf), errors);
@@ -267,6 +268,7 @@ bool hm_site_file_parse(struct hm_site_file *file, const char *name, struct hm_b
 void hm_site_file_fini(struct hm_site_file *file)
 {
     hm_free(file->sites);
+    json_decref(file->places);
     hm_arena_fini(&file->arena);
     *file = (struct hm_site_file){0};
 }

@@ -16,12 +16,13 @@ extern const struct hm_conf_schema hm_site_schema, hm_site_file_schema;
 struct hm_site_file {
     struct hm_site_declaration *sites;
     size_t count;
-    uint32_t *lines;    /* the line on which each site begins; NULL unless the file was parsed */
+    /* Maps each name that was read, including the redirects, to the text "FILE:LINE". */
+    json_t *places;
     bool has_exclusive; /* a site has the obsolete key `exclusive` */
     struct hm_arena arena;
 };
 
-/* Fills the empty `file` from the list `sites` in `root`, which hm_conf_finish has accepted. The
+/* Adds to `file` the list `sites` in `root`, which hm_conf_finish has accepted. The
  * file borrows nothing. Returns false after adding to `errors`; the file must then only be freed.
  */
 HM_MUST_USE bool hm_site_file_read(struct hm_site_file *file, const struct hm_conf_node *root,

@@ -206,16 +206,14 @@ static void take_page(struct hm_site_operation *operation, struct hm_bytes body)
 }
 
 /* `change` is an untrusted position in the plan. */
-static uint32_t find_line(const struct hm_site_operation *operation, json_int_t change)
+static const char *find_place(const struct hm_site_operation *operation, json_int_t change)
 {
-    const struct hm_site_file *file = &operation->file;
     if (change < 0 || (size_t)change >= operation->plan.count) {
-        return 0;
+        return NULL;
     }
-    struct hm_bytes name = operation->plan.changes[change].site.name;
-    const struct hm_site_declaration *site =
-        HM_FIND(file->sites, file->count, one, hm_bytes_equal(one->name, name));
-    return site ? file->lines[site - file->sites] : 0;
+    HM_LOCAL(hm_buf, name);
+    hm_buf_set(&name, operation->plan.changes[change].site.name);
+    return json_string_value(json_object_get(operation->file.places, hm_buf_text(&name)));
 }
 
 static void add_opened_path(struct hm_site_operation *operation, const char *site, const char *path)
@@ -260,7 +258,7 @@ static void take_review(struct hm_site_operation *operation, struct hm_bytes bod
     if (json_unpack(review, "{s:i, s:s, s:I}", "status", &status, "reason", &reason, "change",
                     &change) == 0 &&
         (uint16_t)status != HM_OK) {
-        operation->error_line = find_line(operation, change);
+        operation->error_place = find_place(operation, change);
         fail_with_reason(operation, (uint16_t)status, hm_bytes_of_text(reason));
         return;
     }
@@ -305,7 +303,7 @@ static void take_report(struct hm_site_operation *operation, struct hm_bytes bod
     }
     if (report->status != HM_OK) {
         if (report->refusal.name.size) {
-            operation->error_line = find_line(operation, report->refusal.change);
+            operation->error_place = find_place(operation, report->refusal.change);
         }
         fail_with_reason(operation, report->status, report->reason);
         return;

@@ -61,7 +61,7 @@ def call_api(sites, token, method, path, body=None):
     ("203.0.113.7", "203.0.113.7/24", r":14:22: allow: '203.0.113.7/24' is not a network"),
     ("203.0.113.7", "any", r":14:22: allow: 'any' is not a network"),
     ("prefix: /admin", "prefix: /api", r":10:\d+: prefix: another route"),
-    (f"name: {WIKI}", f"name: {WWW.upper()}", r":12:\d+: .* already declared in line 7"),
+    (f"name: {WIKI}", f"name: {WWW.upper()}", r":12:\d+: .* already declared in .*sites.yaml:7"),
     (EXAMPLE, "", "the key 'sites' is missing"),
     (EXAMPLE, "sites:\n", "the key 'sites' has no value"),
 ], ids=itertools.count())
@@ -256,3 +256,40 @@ def test_the_http_api_applies_sites_within_the_token_scope():
         assert (status, report["changes"][0]["opens"]) == (200, ["/x"]), report
         assert call_api(sites, ADMIN_TOKEN, "DELETE", f"/sites/{WIKI}?force=true")[0] == 200
         assert list(list_sources(sites)) == [SHOP]
+
+
+def write_site(path, name, allow="any"):
+    path.write_text(f"sites:\n  - {{name: {name}, service: {name.split('.')[0]}, allow: {allow}}}\n")
+
+
+def test_site_check_validates_files_without_a_cluster(tmp_path):
+    def check(*paths):
+        return subprocess.run([HIVEMIND, "site", "check", *paths], capture_output=True, text=True, check=False)
+
+    assert "no file ends with" in check(tmp_path).stderr
+    write_site(tmp_path / "a.yaml", SHOP)
+    write_site(tmp_path / "b.yml", WIKI)
+    for ignored in ".a.yaml", "a.yaml~", "README.md":
+        (tmp_path / ignored).write_text("invalid")
+    assert check(tmp_path).stdout == "2 valid sites\n"
+    write_site(tmp_path / "c.yaml", SHOP)
+    (tmp_path / "d.yaml").write_text("")
+    done = check(tmp_path)
+    assert done.returncode == 2 and f"{SHOP} is already declared in {tmp_path}/a.yaml:2" in done.stderr, done
+    assert "d.yaml:1:1: the key 'sites' is missing" in done.stderr, done
+    for example in "sites.yaml", "home-server/sites.yaml":
+        assert check(ROOT / "conf.examples" / example).returncode == 0
+
+
+@pytest.mark.namespaces("net")
+def test_several_files_are_one_atomic_change():
+    with Sites() as sites:
+        directory, single = sites.cluster.dir / "sites.d", sites.cluster.dir / "db.yaml"
+        directory.mkdir()
+        write_site(directory / "shop.yaml", SHOP)
+        write_site(directory / "wiki.yaml", WIKI)
+        write_site(single, DB)
+        announce(sites.hosts[0], "other", start_application("other"), "--vhost", WIKI)
+        assert f"{directory}/wiki.yaml:2: {WIKI} belongs to service other" in run_site(sites, "apply", single, directory, code=1)
+        assert list_sources(sites) == {WIKI: "announced"}
+        assert "3 changed" in run_site(sites, "apply", single, directory, "--take-over", "--force")

@@ -480,3 +480,49 @@ TEST(an_invalid_option_is_reported_with_its_line)
         }
     }
 }
+
+/* ---- anchors ---- */
+
+TEST(sites_share_values_through_anchors)
+{
+    HM_LOCAL(hm_site_file, file);
+    HM_LOCAL(hm_conf_errors, errors);
+    const char *text =
+        "sites:\n"
+        "- {name: a.example, service: &s a, allow: &office [private, 192.0.2.1],\n"
+        "   routes: &routes [{prefix: /a, login: &sso {service: *s, path: /check}}]}\n"
+        "- {name: b.example, service: b, allow: *office, login: *sso, routes: *routes}\n";
+    assert_true(hm_site_file_parse(&file, "sites.yaml", hm_bytes_of_text(text), &errors));
+    const struct hm_site_declaration *site = &file.sites[1];
+    assert_true(hm_text_is(site->allow, "private,192.0.2.1"));
+    assert_string_equal(site->options.login.service.text, "a");
+    assert_true(hm_site_login_equal(&site->options.login, &site->routes[0].options.login));
+}
+
+static void assert_refused(struct hm_bytes text, const char *message)
+{
+    HM_LOCAL(hm_site_file, file);
+    HM_LOCAL(hm_conf_errors, errors);
+    assert_false(hm_site_file_parse(&file, "sites.yaml", text, &errors));
+    assert_non_null(HM_FIND(errors.items, errors.count, error, strstr(error->text, message)));
+}
+
+TEST(the_expansion_of_aliases_is_bounded)
+{
+    HM_LOCAL(hm_buf, text);
+    assert_refused(hm_bytes_of_text("sites: &a [*a]"), "no earlier, complete value");
+    assert_refused(hm_bytes_of_text("sites: *a"), "no earlier, complete value");
+    hm_buf_append_text(&text, "unknown: [&a0 [x, x]");
+    for (unsigned i = 0; i < 25; i++) {
+        hm_buf_printf(&text, ", &a%u [*a%u, *a%u]", i + 1, i, i);
+    }
+    hm_buf_append_text(&text, "]");
+    assert_refused(hm_buf_view(&text), "more than 262144 values");
+    hm_buf_clear(&text);
+    hm_buf_printf(&text, "unknown: [&a %04000d", 0);
+    for (unsigned i = 0; i < 2000; i++) {
+        hm_buf_append_text(&text, ", *a");
+    }
+    hm_buf_append_text(&text, "]");
+    assert_refused(hm_buf_view(&text), "more than 4 MiB");
+}
