@@ -8,7 +8,8 @@ fuzz_more = {
   'traffic': files('../../modules/control/traffic_figures/traffic_sums.c'),
   'commands': [cli_files, module_sources['control'], module_sources.get('names', [])], # the whole program, with main() renamed
 }
-fuzz_libraries = {'commands': [cluster_problems, connection_probe], 'dns_conf': [dns_node], 'dns_role': [dns_node]}
+fuzz_libraries = {'commands': [cluster_problems, connection_probe], 'dns_conf': [dns_node], 'dns_role': [dns_node],
+  'site_file': [site_operations]}
 # These fuzzers test the DNS server together with several plugins.
 fuzz_dns_plugins = {
   'dns': ['acl', 'chaos', 'cookies', 'log', 'nsid', 'rrl', 'transfer'],
