@@ -17,7 +17,9 @@ static const struct hm_http_path paths[] = {
          "every list in `allowlists`. A route that removes its prefix has `strip`. `omitted` "
          "counts the sites that exceed the response limit of "
          "1 MiB. `restrictions` has the `prefix` and the `allowlist` of each restricted route. "
-         "`source` is as in GET /sites",
+         "A site with the key `login` has `logins`, with the `prefix` and the login `service` of "
+         "each stated login; the service is "
+         "empty for `none`. `source` is as in GET /sites",
      .example = "$URL/nginx/sites",
      .response =
          "{\"sites\": [{\"site\": \"shop.corp.internal\", \"service\": \"shop\", "
@@ -25,7 +27,7 @@ static const struct hm_http_path paths[] = {
          "\"routes\": [{\"prefix\": \"/api\", \"service\": \"api\", \"strip\": true}], "
          "\"allowlists\": "
          "[\"10.0.0.0/8\"], \"restrictions\": [], \"source\": \"declared\"}], \"omitted\": 0}",
-     .optional_keys = "strip restrictions source"},
+     .optional_keys = "strip restrictions logins source"},
     {.method = "GET",
      .path = "/nginx/certificates",
      .number = HM_NGINX_REQUEST_CERTIFICATES,

@@ -78,6 +78,27 @@ static void put_restrictions(struct hm_buf *out, const struct hm_site *site)
     }
 }
 
+static void put_login(struct hm_buf *out, size_t start, struct hm_bytes prefix,
+                      const struct hm_site_options *options)
+{
+    if (options->states_login) {
+        hm_buf_append_text(out, out->size > start ? ",{\"prefix\":" : "{\"prefix\":");
+        put_string(out, prefix);
+        hm_buf_append_text(out, ",\"service\":");
+        put_string(out, hm_name_bytes(&options->login.service));
+        hm_buf_append_text(out, "}");
+    }
+}
+
+static void put_logins(struct hm_buf *out, const struct hm_site_declaration *site)
+{
+    size_t start = out->size;
+    put_login(out, start, hm_bytes_of_text("/"), &site->options);
+    HM_EACH(site->routes, site->routes_count, route) {
+        put_login(out, start, route->prefix, &route->options);
+    }
+}
+
 static void put_site(struct hm_buf *out, const struct hm_records *records, struct hm_bytes name,
                      const struct hm_site *site)
 {
@@ -93,6 +114,10 @@ static void put_site(struct hm_buf *out, const struct hm_records *records, struc
     put_allowlists(out, site);
     hm_buf_append_text(out, "],\"restrictions\":[");
     put_restrictions(out, site);
+    if (site->states_login) {
+        hm_buf_append_text(out, "],\"logins\":[");
+        put_logins(out, &site->declaration);
+    }
     hm_buf_printf(out, "],\"source\":\"%s\"}",
                   hm_site_source_name(hm_site_source_of(records, name)));
 }

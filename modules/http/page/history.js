@@ -7,6 +7,7 @@ const SERVING = {failing: ["bad", "failed the health check for"], closed: ["bad"
 /* Describes the records that an operator has requested, by scope. The other records are the cluster's bookkeeping. */
 const RECORDS = new Map([
     ["vhosts", ({key, deleted, service}) => `virtual host ${key} ${deleted ? "removed" : `assigned to service ${service}`}`],
+    ["control.sites", ({key, deleted, description}) => deleted ? `the declaration of ${key} was deleted` : `${key} ${description || "changed"}`],
     ["control.splits", ({key, deleted, description}) => deleted ? `the split of ${key} has ended` : description && `${key} ${description}`],
     ["dns.zone_records", ({key, deleted, description}) => {
         const [, zone, owner] = key.match(/^(\S+) (\S+)(?: file)?$/) || [];

@@ -96,17 +96,33 @@ function makeCell(label, lines, unset = "–") {
 const SITE_SOURCES = {declared: "site file", announced: "instance", lost: "reserved", reserved: "reserved"};
 const describeNetworks = list => list.replaceAll(",", ", ") || "no client";
 
-function makeSiteCells({site, service, routes, redirect, allowlists, restrictions = [], source, certificate}) {
+/* Returns the state of a site and its description. `services` maps lowercase names to services, and `outages` has the subjects of
+ * the problems site_unavailable. */
+function describeAvailability({site, service, routes, redirect, logins = []}, services, outages) {
+    const isDown = one => services.get(one.toLowerCase())?.isUnavailable ?? true;
+    if (redirect) return {state: "ok", text: "redirects"};
+    if (isDown(service)) return {state: services.get(service.toLowerCase())?.state === "rest" ? "rest" : "bad", text: "unavailable"};
+    const failedLogin = logins.find(login => login.service && isDown(login.service));
+    if (failedLogin) return {state: failedLogin.prefix === "/" ? "bad" : "doubt", text: "login unavailable"};
+    if (outages.has(site)) return {state: "bad", text: "unavailable"};
+    if (routes.some(route => isDown(route.service) || outages.has(site + route.prefix))) return {state: "doubt", text: "route unavailable"};
+    return {state: "ok", text: "available"};
+}
+
+function makeSiteCells({site, service, routes, redirect, allowlists, restrictions = [], logins = [], source, certificate, availability}) {
     const address = `${certificate?.isValid ? "https:" : "http:"}//${site}/`;
     const networks = allowlists.map((list, i) => [i ? "and " : "", name(describeNetworks(list))]);
     for (const {prefix, allowlist} of restrictions) networks.push([make("code", {}, name(prefix)), ": ", name(describeNetworks(allowlist))]);
     const expiry = certificate ? [[mark(certificate.state), make("span", {class: certificate.state === "ok" ? "" : certificate.state}, certificate.text)]] : [];
     if (certificate?.detail) expiry.push([make("span", {class: "soft"}, prose(certificate.detail))]);
     return [make("th", {scope: "row"}, /^[\w.-]+$/.test(site) ? make("a", {href: address}, site) : name(site)),
+        makeCell("State", [[mark(availability.state), make("span", {class: availability.state === "ok" ? "" : availability.state}, availability.text)]]),
         makeCell("Service", service ? [[link("service", service)]] : []),
         makeCell("Routes", routes.map(route => [make("code", {}, name(route.prefix)), " → ", link("service", route.service), route.strip ? " (without the prefix)" : ""])),
         makeCell("Redirect", redirect ? [[name(redirect)]] : []),
         makeCell("Allowlist", networks, "any client"),
+        makeCell("Login", logins.map(login => [...login.prefix === "/" ? [] : [make("code", {}, name(login.prefix)), ": "],
+            login.service ? link("service", login.service) : "none"])),
         makeCell("Source", [[source]]),
         makeCell("Certificate", expiry, "none")];
 }
@@ -132,9 +148,11 @@ function showTable(list, rows, keyOf, makeCells, note = "") {
 function showTables() {
     const certificatesByName = new Map();
     for (const one of data.certificates || []) certificatesByName.set(one.site, [...certificatesByName.get(one.site) || [], one]);
-    const sites = (data.sites?.sites || []).map(one => ({...one,
+    const services = new Map(view.services.map(one => [one.name.toLowerCase(), one]));
+    const outages = new Set(data.problems.filter(one => one.kind === "site_unavailable").map(one => one.subject));
+    const sites = (data.sites?.sites || []).map(one => ({...one, availability: describeAvailability(one, services, outages),
         source: SITE_SOURCES[one.source] || one.source, certificate: describeCertificate(one.site, certificatesByName)}));
-    showTable("sites", sorted(sites, one => `${rank(one.certificate?.state || "ok")} ${one.site}`), one => one.site, makeSiteCells,
+    showTable("sites", sorted(sites, one => `${rank(one.availability.state)} ${rank(one.certificate?.state || "ok")} ${one.site}`), one => one.site, makeSiteCells,
         data.sites?.omitted ? `, and ${data.sites.omitted.toLocaleString("en")} not listed` : "");
     showTable("vips", sorted(data.vips || [], one => `${one.host ? 1 : 0} ${one.address}`), one => one.address, makeVipCells);
 }

@@ -300,33 +300,39 @@ def test_sites_and_vips_are_listed(node, browser):
     browser.until("$('sites')?.hidden === false && !$('vips').hidden", 10)
     wildcard, own = (one["until"] for one in node.plugin_lists["/nginx/certificates"])
     assert read_table(browser, "sites") == [
-        ["api.corp.internal", "api", "–", "–", "10.0.0.0/8", "site file", f"{wildcard} (in 61 days)"],
-        ["shop.corp.internal", "web", "/api → api\n/search → search", "–", "any client", "site file", f"{wildcard} (in 61 days)"],
-        ["www.shop.corp.internal", "web", "–", "shop.corp.internal", "any client", "site file", f"{own} (in 47 days)"]]
+        ["api.corp.internal", "available", "api", "–", "–", "10.0.0.0/8", "–", "site file", f"{wildcard} (in 61 days)"],
+        ["shop.corp.internal", "available", "web", "/api → api\n/search → search", "–", "any client", "–", "site file", f"{wildcard} (in 61 days)"],
+        ["www.shop.corp.internal", "redirects", "web", "–", "shop.corp.internal", "any client", "–", "site file", f"{own} (in 47 days)"]]
     assert read_table(browser, "vips") == [["10.0.2.100", "postgres", "postgres-1"]]
 
     markup = "<img src=x onerror=alert(1)>"
-    node.plugin_lists["/nginx/sites"]["sites"] += [make_site(markup, markup, [(markup, markup)], markup, [markup, ""]),
+    node.plugin_lists["/nginx/sites"]["sites"] += [make_site(markup, markup, [(markup, markup)], "", [markup, ""]),
                                                    make_site("a.b." + 60 * "c" + ".corp.internal", "web")]
     node.plugin_lists["/nginx/certificates"][1] = make_certificate("www.shop.corp.internal", -3, "has expired", "hivemind https add")
     node.plugin_lists["/vip"][0]["host"] = ""
     node.happen("user_event", "web-1", "deploy")
     browser.until("$('vips').innerText.includes('no holder') && $('sites-count').innerText == '5'")
     rows = read_table(browser, "sites")
-    assert rows[0][0] == "www.shop.corp.internal" and rows[0][6].startswith("expired"), "the problem is listed first"
-    assert rows[1][4] == f"{markup}\nand no client" and browser.run("document.querySelectorAll('main img').length") == 0, rows
-    assert rows[2][6] == "none", "a wildcard certificate covers only one label"
-    for width in (360, 800, 1280):
+    assert rows[1][0] == "www.shop.corp.internal" and rows[1][8].startswith("expired"), "the problems are listed first"
+    assert rows[0][5] == f"{markup}\nand no client" and browser.run("document.querySelectorAll('main img').length") == 0, rows
+    assert rows[2][8] == "none", "a wildcard certificate covers only one label"
+    assert rows[0][1] == "unavailable", "the service of this site does not exist"
+    for width in (360, 780, 1101, 1280):
         browser.resize(width, 800)
         browser.until(f"document.documentElement.scrollWidth <= {width}", 10)
+        assert browser.run("[...$('sites-list').querySelectorAll('th a')].find(a => a.innerText == 'www.shop.corp.internal').getClientRects().length") == 1
     browser.run("$('find').value = '/search'; $('find').dispatchEvent(new Event('input'))")
     assert browser.text("#sites-count") == "1 of 5" and browser.run("$('vips').hidden")
 
-    node.plugin_lists["/nginx/sites"]["sites"][1].update(restrictions=[{"prefix": "/api", "allowlist": "private"}])
+    node.plugin_lists["/nginx/sites"]["sites"][1].update(restrictions=[{"prefix": "/api", "allowlist": "private"}],
+                                                         logins=[{"prefix": "/", "service": "sso"}, {"prefix": "/hooks", "service": ""}])
     node.happen("user_event", "web-1", "deploy")
     browser.run("$('find').value = 'private'; $('find').dispatchEvent(new Event('input'))")
     browser.until("$('sites-count').innerText == '1 of 5'")
-    assert [row[4:6] for row in read_table(browser, "sites")] == [["/api: private", "site file"]]
+    assert [[row[1], *row[5:8]] for row in read_table(browser, "sites")] == [["login unavailable", "/api: private", "sso\n/hooks: none", "site file"]]
+    record = {"scope": "control.sites", "key": "shop.corp.internal", "description": "declared for service web, allow any"}
+    told = browser.run(f"tell({{details: {{records: [{json.dumps(record)}]}}}}, {{ports: new Map()}}, new Map())[1]")
+    assert told == "shop.corp.internal declared for service web, allow any"
 
 
 @with_page(company_with_sites)
