@@ -91,6 +91,7 @@ def test_readiness_follows_a_drain():
         sites.expect("200 ready", "hivemind.localhost", "/ready")
 
 
+@pytest.mark.namespaces("net")
 def test_the_backend_https_setting_connects_with_tls():
     with Sites() as sites:
         host, proxy, names = sites.hosts[0], sites.proxies[0], set()
