@@ -151,6 +151,14 @@ def check_mixed_packages(host):
     host.run("dpkg -P hivemind-lite")
 
 
+def check_refused_upgrade(control):
+    installed = list_packages(control)
+    refusal = control.run("apt-get upgrade -y", check=False, timeout=COMMAND_S)
+    assert refusal.returncode != 0 and "a control node is running" in refusal.stdout, refusal
+    assert list_packages(control) == installed
+    control.run("apt-get check")
+
+
 def upgrade_control_nodes(controls):
     """Returns the machine that has restored the backup."""
     stop, install_daemon = read_blocks(UPGRADE, "Step 4: Upgrade all control nodes except the leader")
@@ -186,9 +194,7 @@ def test_upgrade_from_1_3_and_rollback(boot):
     run_block(download, *hosts)
     # APT does not copy the packages of a local repository to its cache.
     run_block(check.replace("/var/cache/apt/archives", "/srv/packages"), first)
-    refusal = first.run("apt-get install -y --only-upgrade hivemind", check=False, timeout=COMMAND_S)
-    assert refusal.returncode != 0 and "a control node is running" in refusal.stdout, refusal
-    assert list_packages(first) == installed
+    check_refused_upgrade(first)
 
     restored = upgrade_control_nodes(controls)
     await_cluster(controls, workers)
