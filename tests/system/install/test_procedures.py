@@ -174,6 +174,8 @@ def upgrade_control_nodes(controls):
     run_block(stop_leader, leader)
     run_block(restore, first)
     run_block(rejoin, second, leader)
+    for host in controls:
+        assert f"libnginx-mod-http-hivemind {previous_release.VERSION}" in list_packages(host)
     return first
 
 

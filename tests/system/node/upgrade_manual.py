@@ -84,7 +84,7 @@ class Operator:
             self.masked.remove(node)
         elif line == "systemctl start hivemind":
             until(f"{node.name} is healthy", node.start().is_healthy, SETTLE_S)
-        elif line == "apt-get install -y --only-upgrade hivemind":
+        elif line == "apt-get install -y --only-upgrade -o APT::Get::Upgrade-By-Source-Package=false hivemind":
             self.install(node, BUILD, has_nginx_module=False)
         elif line == "apt-get install -y --only-upgrade '*hivemind*'":
             self.install(node, BUILD, has_nginx_module=True)
