@@ -98,6 +98,8 @@ static void report_syntax_error(struct hm_conf_events *events)
         {"did not find expected ',' or '}'", "close the map with }"},
         {"did not find expected node content",
          "expected a value; IPv6 addresses must be quoted, as in \"::1\" or \"[::1]:9610\""},
+        {"did not find expected alphabetic or numeric character",
+         "quote values that begin with * or &, as in \"*.example.org\""},
         {"found unexpected end of stream", "a quote or bracket was not closed"},
         {"could not find expected ':'", "write 'key: value', with a space after the colon"},
         {"control characters are not allowed", "check that this is a text file"},

@@ -297,6 +297,9 @@ TEST(test_yaml_syntax_errors_are_reported_with_a_fix, set_up, tear_down)
          "roles: 3\n",
          "a.yaml:3:1: invalid YAML: found unexpected end of stream (while scanning a quoted scalar "
          "that begins at line 1): a quote or bracket was not closed\n"},
+        {"key_file: *.example.org\n",
+         "a.yaml:1:12: invalid YAML: did not find expected alphabetic or numeric character: "
+         "quote values that begin with * or &, as in \"*.example.org\"\n"},
         {"key_file: @x\n",
          "a.yaml:1:11: invalid YAML: found character that cannot start any token: "
          "indent with spaces, not tabs; quote values that begin with @, ` or %\n"},
