@@ -110,9 +110,10 @@ void hm_state_explain_outside(const struct hm_allowed_vhosts *allowed, struct hm
 {
     size_t size = HM_REASON_BYTES;
     if (!hm_state_is_ordinary_vhost(allowed, key)) {
-        const char *why = is_vhost(key) ? "is a reserved name: to use it as a virtual host, list "
-                                          "the exact name in vhosts_allow"
-                                        : "is not a valid lowercase domain name";
+        const char *why = is_vhost(key)
+                              ? "is a reserved name: to use it as a virtual host, list "
+                                "the exact name in vhosts_allow, in addition to your zones"
+                              : "is not a valid lowercase domain name";
         snprintf(reason, size, "%.*s %s", hm_state_display_size(key), (const char *)key.data, why);
         return;
     }
