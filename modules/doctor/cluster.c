@@ -432,8 +432,8 @@ void hm_check_releases(struct hm_doctor *doctor)
     struct hm_name on = {0};
     if (hold) {
         hm_doctor_note(doctor,
-                       "%s, so you can reinstall that release, and newer features are unavailable. "
-                       "To end the hold, run `hivemind upgrade finalize`",
+                       "%s, so newer features are unavailable. To end the hold, run `hivemind "
+                       "upgrade finalize`. For a rollback, see `hivemind help upgrade`",
                        hold);
     }
     if (older) {
