@@ -5,6 +5,7 @@ import typing
 from model_balancing import Pool
 from model_names import DOMAINS, GUEST, INTERNET, OFFICE, matching_sites
 from model_routing import Router, backend_path, find_route, find_service, guarding_routes, has_prefix, is_on_allowlists, route_allowlists
+from model_rules import Registration
 
 # Any two different allowlists of the test differ in one of these addresses.
 ADDRESSES = (OFFICE, GUEST, "10.0.0.1", INTERNET, "198.51.100.1")
@@ -67,10 +68,11 @@ def list_ways(state):
         rules = state.committed.rules_of(site)
         aliases = {route.prefix + page for route in rules.routes if route.strip for page in PAGES if not has_prefix(page, route.prefix)}
         for path in {*PAGES, *aliases}:
-            pool = Pool(state, find_service(rules, path), site)
+            service = find_service(rules, path)
+            instances = state.instances(service) or [Registration("", service, 0)]  # a future instance
             allowlists = [rules.allowlist, *route_allowlists(rules, path)]
-            ways[domain, path] = Way(pool.service, backend_path(find_route(rules.routes, path), path),
-                                     frozenset(instance.key for instance in pool.instances),
+            ways[domain, path] = Way(service, backend_path(find_route(rules.routes, path), path),
+                                     frozenset(instance.key for instance in instances if state.committed.serves(instance, site)),
                                      frozenset(address for address in ADDRESSES if is_on_allowlists(address, allowlists)))
     return ways
 
