@@ -270,8 +270,8 @@ class Operator(stateful.RuleBasedStateMachine):
         self.announce(preview)
         host = self.choose((production.host, production.host, preview.host))
         self.add(f"{host}: crash")
-        self.choose((lambda: self.restart_nginx("replace"), self.change_declaration, self.split, lambda: self.add("c1: await-alerts"),
-                     lambda: self.add(f"c1: hivemind forget {host}")))()
+        self.choose((lambda: self.restart_nginx("replace"), self.change_declaration, lambda: has_instances(self) and self.split(),
+                     lambda: self.add("c1: await-alerts"), lambda: self.add(f"c1: hivemind forget {host}")))()
         if self.choose((True, True, False)):
             self.add(f"{host}: start")
 
