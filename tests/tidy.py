@@ -39,7 +39,7 @@ NGINX = ["ngx_hivemind/" + f for f in ("routing", "https", "node")]
 LAYERS = {
     "core/base": [],
     "core/wire": ["core/base"],
-    "core/service": WIRE + ["core/conf/networks.h"],
+    "core/service": WIRE + ["core/conf/networks.h", "core/conf/value.h"],
     "core/crypto": WIRE + ["core/service/name_list.h"],
     "core/effects": WIRE,
     "core/gossip": WIRE + ["core/crypto", "core/effects"],
