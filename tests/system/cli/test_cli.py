@@ -41,7 +41,7 @@ GROUPS = {
                "remove", "transfer", "snapshot"],
     ("control",): ["status", "bootstrap", "backup", "restore", "recover", "rejoin"],
     ("upgrade",): ["hold", "finalize"],
-    ("site",): ["apply", "export", "list", "delete", "schema"],
+    ("site",): ["apply", "check", "export", "list", "delete", "schema"],
     ("names",): ["register", "check", "release", "list"],
     ("dns",): ["zones", "forget", "commit", "add", "set", "remove", "list", "import", "export", "serial",
               "transfer", "notify", "query", "key add",

@@ -105,16 +105,11 @@ class Committed:
         self.replace_undrained(host, [], lambda instance: "failed")
         for instance in self.instances.pop(host):
             if all(other.service != instance.service for other in self.all_instances()):
-                self.lost[instance.service] = self.last_failed_host(instance.service) or host
+                self.lost[instance.service] = host
             for site in self.undeclared(self.claims_of(instance)):
                 if not self.announcers(site):
                     self.reserved[site] = instance.service
                     self.lost[site] = self.last_hosts[site] = host
-
-    def last_failed_host(self, service):
-        """Returns the host of the service's last undrained instance, if that instance went in a failure."""
-        last = next((departure for departure in reversed(self.departures) if departure.instance.service == service), None)
-        return last.instance.host if last and last.manner == "failed" else None
 
     def remove_host(self, host):
         """The host leaves the cluster."""

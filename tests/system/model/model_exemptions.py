@@ -95,9 +95,7 @@ def reason_to_omit_restore(state):
 
 
 def reason_to_omit(state, step):
-    """Returns None if the step can follow during a pause, a partition, a mass failure or a loss of the quorum."""
-    if step.verb == "forget" and step.words[0] in state.hosts and list(state.hosts.values()).count("down") >= 3:
-        return "the removal brake may have restored the failed hosts, which changes the order of their failures"
+    """Returns None if the step can follow during a pause, a partition or a loss of the quorum."""
     if "paused" in state.hosts.values() and step.verb != "resume":
         return "commands would wait for the paused host"
     if state.is_nginx_disconnected and step.verb not in ("reconnect", "expire", "container-crash", "crash", "shut-down", "application"):
