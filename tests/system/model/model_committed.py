@@ -98,7 +98,8 @@ class Committed:
 
     def replace_undrained(self, host, undrained, manner_of):
         event = len(self.departures)
-        self.departures += [Departure(instance, manner_of(instance), event) for instance in self.undrained.get(host, ()) if instance not in undrained]
+        departures = [Departure(instance, manner_of(instance), event) for instance in self.undrained.get(host, ()) if instance not in undrained]
+        self.departures += [departure for departure in departures if departure.manner != "deregistered" or self.is_declared_for(departure.instance)]
         self.undrained[host] = undrained
 
     def fail_host(self, host):
