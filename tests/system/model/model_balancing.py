@@ -111,10 +111,10 @@ class Pool:
         return [instance, *others], may_fail
 
     def uses_https(self):
-        return any(instance.https for instance in self.state.instances(self.service) if self.preview or self.is_listed(instance))
+        return any(instance.https for instance in self.upstream_instances() if self.preview or self.is_listed(instance))
 
     def cookie_name(self):
-        names = [instance.sticky for instance in self.state.instances(self.service)
+        names = [instance.sticky for instance in self.upstream_instances()
                  if instance.sticky is not None and self.is_listed(instance)]
         if not names:
             return None
