@@ -251,19 +251,24 @@ static ngx_int_t check_routes(ngx_http_request_t *r, const struct hm_site *site,
     return status == NGX_OK ? check_path_forms(r, site, current, need) : status;
 }
 
+static bool has_byte(ngx_str_t text, u_char byte)
+{
+    return text.len && memchr(text.data, byte, text.len);
+}
+
 /* Like check_routes, for a site with a login. A login service may read "//admin/health" or
- * "/health#/../admin" as "/health", so such paths are refused. */
+ * "/health#/../admin" as "/health", so such paths are refused. So is an encoded line break, with
+ * which `$uri` in a directive would add the client's own headers to the backend's request. */
 static ngx_int_t check_login_routes(ngx_http_request_t *r, const struct hm_site *site,
                                     struct hm_login_need *need)
 {
     ngx_int_t status = check_routes(r, site, need);
-    u_char *uri = r->unparsed_uri.data;
-    bool has_fragment = uri && ngx_strlchr(uri, uri + r->unparsed_uri.len, '#');
-    if (status == NGX_OK && (need->is_ambiguous || has_fragment || lacks_headers(r))) {
+    bool is_unsafe = has_byte(r->unparsed_uri, '#') || has_byte(r->uri, CR) || has_byte(r->uri, LF);
+    if (status == NGX_OK && (need->is_ambiguous || is_unsafe || lacks_headers(r))) {
         ngx_log_error(
             NGX_LOG_ERR, r->connection->log, 0,
-            "hivemind: invalid path: \"%*s\" has a login, so a path cannot contain \"#\", "
-            "begin with two separators, or match two different logins",
+            "hivemind: invalid path: \"%*s\" has a login, so a path cannot contain \"#\" or a "
+            "line break, begin with two separators, or match two different logins",
             site->name_size, site->name);
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
     }
@@ -380,18 +385,18 @@ struct requirements {
 };
 
 /* Like check_site, for a site other than the request's host. The login service learns only that
- * host, so no further login can be checked. */
+ * host, so the site can have no login but `shared`, which may be NULL. */
 static inline ngx_int_t check_other_site(ngx_http_request_t *r, const struct hm_site *site,
+                                         const struct hm_site_login *shared,
                                          struct requirements *requirements)
 {
     struct hm_login_need need = {0};
     ngx_int_t status = check_site(r, site, &need);
     requirements->states_login |= site->states_login;
-    if (status == NGX_OK && need.login &&
-        !hm_site_login_equal(need.login, requirements->need.login)) {
+    if (status == NGX_OK && need.login && !hm_site_login_equal(need.login, shared)) {
         ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
                       "hivemind: the server or a header of the request names \"%*s\", whose login "
-                      "the host \"%V\" does not have",
+                      "a request for the host \"%V\" cannot pass",
                       site->name_size, site->name, &r->headers_in.server);
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_DENIED);
     }
@@ -400,15 +405,15 @@ static inline ngx_int_t check_other_site(ngx_http_request_t *r, const struct hm_
 
 /* Applies check_other_site to `host`, which may have a port. */
 static ngx_int_t check_host(ngx_http_request_t *r, struct hm_bytes host,
-                            struct requirements *requirements)
+                            const struct hm_site_login *shared, struct requirements *requirements)
 {
     const uint8_t *port = host.size ? memchr(host.data, ':', host.size) : NULL;
     struct hm_bytes name = {host.data, port ? (size_t)(port - host.data) : host.size};
     if (name.size && name.data[name.size - 1] == '.') {
         name.size--;
     }
-    if (hm_bytes_equal(name,
-                       (struct hm_bytes){r->headers_in.server.data, r->headers_in.server.len})) {
+    if (name.size == r->headers_in.server.len &&
+        ngx_strncasecmp((u_char *)name.data, r->headers_in.server.data, name.size) == 0) {
         return NGX_OK;
     }
     if (++requirements->host_count > HEADER_HOSTS_MAX) {
@@ -418,7 +423,7 @@ static ngx_int_t check_host(ngx_http_request_t *r, struct hm_bytes host,
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_TOO_MANY_HOSTS);
     }
     return check_other_site(r, hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &other),
-                            requirements);
+                            shared, requirements);
 }
 
 /* Removes the next host from `value`, the rest of the header `key`. Returns false at the end, and
@@ -449,7 +454,11 @@ static ngx_int_t check_host_headers(ngx_http_request_t *r, struct requirements *
             struct hm_bytes key = {header->lowcase_key, header->lowcase_key ? header->key.len : 0};
             struct hm_bytes value = {header->value.data, header->value.len}, host;
             while (status == NGX_OK && pop_header_host(key, &value, &host)) {
-                status = check_host(r, host, requirements);
+                /* A login service may decide by the host name. A login removes the forwarding
+                 * headers, but Host can reach the backend. */
+                const struct hm_site_login *shared =
+                    hm_text_is(key, "host") ? NULL : requirements->need.login;
+                status = check_host(r, host, shared, requirements);
             }
         }
     }
@@ -462,7 +471,8 @@ static ngx_int_t check_access(ngx_http_request_t *r, const struct hm_site *site)
     struct requirements requirements = {.states_login = site->states_login};
     ngx_int_t status = check_site(r, site, &requirements.need);
     if (status == NGX_OK) {
-        status = check_other_site(r, site_of_server(r, site), &requirements);
+        status =
+            check_other_site(r, site_of_server(r, site), requirements.need.login, &requirements);
     }
     if (status == NGX_OK) {
         status = check_host_headers(r, &requirements);

@@ -285,6 +285,20 @@ void hm_site_add_logins(const struct hm_site_declaration *site, const struct hm_
     }
 }
 
+/* Returns true if the alias has no login, and may reach the pages of a route that inherits the
+ * login of the site. */
+static bool evades_inherited_login(const struct aliased_request *request)
+{
+    const struct hm_site_declaration *site = request->site;
+    return !hm_site_options_login(
+               hm_site_find_options(site, request->alias->prefix, HM_SITE_OPTION_LOGIN)) &&
+           HM_FIND(site->routes, site->routes_count, route,
+                   route->service.size &&
+                       hm_site_find_options(site, route->prefix, HM_SITE_OPTION_LOGIN) ==
+                           &site->options &&
+                       may_reach(request, route, route->prefix));
+}
+
 void hm_site_add_alias_logins(const struct hm_site_declaration *site,
                               const struct hm_declared_route *alias,
                               const struct hm_request_path *backend_path,
@@ -294,6 +308,9 @@ void hm_site_add_alias_logins(const struct hm_site_declaration *site,
     /* No valid declaration has such a route, but rule 3 can give it to a name. */
     if (hm_site_route_evades_login(site, alias)) {
         add_login(need, &site->options.login);
+    }
+    if (evades_inherited_login(&request)) {
+        add_login(need, hm_site_options_login(&site->options));
     }
     HM_EACH(site->routes, site->routes_count, route) {
         const struct hm_site_login *login = hm_site_options_login(&route->options);

@@ -30,6 +30,18 @@ static bool is_wildcard(struct hm_bytes name)
     return hm_bytes_has_prefix(name, hm_bytes_of_text("*."));
 }
 
+/* Returns the site's name if `key` belongs to a record for the use of a login service, and
+ * otherwise an empty text. */
+static struct hm_bytes site_of_login_use(struct hm_bytes key)
+{
+    HM_LOCAL(hm_buf, prefix);
+    const struct hm_name service = hm_site_use_service(key);
+    hm_site_use_write_key(&service, HM_SITE_USE_LOGIN, hm_bytes_of_text(""), &prefix);
+    return hm_bytes_has_prefix(key, hm_buf_view(&prefix))
+               ? (struct hm_bytes){key.data + prefix.size, key.size - prefix.size}
+               : (struct hm_bytes){0};
+}
+
 void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
                                     const struct hm_change_note *note)
 {
@@ -44,6 +56,7 @@ void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
     } else if (hm_name_is(&note->scope, HM_SCOPE_SITE_USES)) {
         struct hm_name service = hm_site_use_service(note->key);
         add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&service));
+        builder->all |= site_of_login_use(note->key).size > 0; /* see load_logins */
     } else if (hm_name_is(&note->scope, HM_SCOPE_SPLITS)) {
         add_name(builder, HM_ROUTE_SERVICE, note->key);
     } else if (note->kind == HM_CHANGE_ALL) {
@@ -169,6 +182,7 @@ struct batch {
     bool has_declarations;
     bool has_wildcards; /* among the declarations */
     struct declaration_cache *cache;
+    struct hm_route_keys trusting; /* the services that receive an identity from a login */
 };
 
 static bool find_declaration(const void *context, struct hm_bytes name, struct hm_arena *,
@@ -406,6 +420,63 @@ static void make_service(struct service *service, const struct hm_route_key *key
     }
 }
 
+/* ---- services that trust the identity headers ---- */
+
+static void add_trusting_service(struct batch *batch, const struct hm_site_declaration *site,
+                                 struct hm_bytes path)
+{
+    struct hm_route_key key;
+    const struct hm_name *service = hm_site_service_of(site, hm_site_find_route(site, path));
+    if (hm_site_options_login(hm_site_find_options(site, path, HM_SITE_OPTION_LOGIN)) &&
+        hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(service))) {
+        hm_route_keys_add(&batch->trusting, &key);
+    }
+}
+
+/* Fills `trusting` if a site may be due. A change of a site with a login can affect every other
+ * site, so such a change marks all routes as outdated. */
+static void load_logins(struct batch *batch)
+{
+    struct hm_route_builder *builder = batch->builder;
+    if (!builder->all && builder->failed.count == 0 &&
+        !HM_FIND(builder->outdated.items, builder->outdated.count, key,
+                 key->kind == HM_ROUTE_VHOST)) {
+        return;
+    }
+    const struct hm_records *records = &batch->view->records;
+    const struct hm_range uses = hm_records_range(records, HM_SCOPE_SITE_USES);
+    for (size_t i = uses.first; i < uses.end; i++) {
+        const struct hm_bytes name = site_of_login_use(records->items[i]->key);
+        struct hm_declared_name declared;
+        struct hm_route_key key;
+        if (name.size == 0 || !find_declaration(batch, name, NULL, &declared)) {
+            continue;
+        }
+        batch->work += ROUTE_WORK;
+        add_trusting_service(batch, &declared.site, hm_bytes_of_text("/"));
+        HM_EACH(declared.site.routes, declared.site.routes_count, route) {
+            add_trusting_service(batch, &declared.site, route->prefix);
+        }
+        builder->all |= hm_route_key_set(&key, HM_ROUTE_VHOST, name) &&
+                        hm_route_keys_find(&builder->outdated, &key) != HM_INDEX_END;
+    }
+}
+
+static bool is_trusting(const struct batch *batch, const struct hm_name *service)
+{
+    struct hm_route_key key;
+    return batch->trusting.count &&
+           hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(service)) &&
+           hm_route_keys_find(&batch->trusting, &key) != HM_INDEX_END;
+}
+
+static bool reaches_trusting_service(const struct batch *batch,
+                                     const struct hm_site_declaration *site)
+{
+    return is_trusting(batch, &site->service) ||
+           HM_FIND(site->routes, site->routes_count, route, is_trusting(batch, &route->service));
+}
+
 /* ---- the route of a site ---- */
 
 /* Leaves `out` empty if the name is neither declared nor granted. Otherwise sets `service`. */
@@ -415,13 +486,14 @@ static void make_site(const struct batch *batch, struct hm_bytes name, struct hm
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, text);
     bool is_granted = hm_catalog_vhost(batch->catalog, name, service);
-    const struct hm_name_rules rules =
-        hm_name_rules_find(find_declaration, batch, name, service, &arena);
+    struct hm_name_rules rules = hm_name_rules_find(find_declaration, batch, name, service, &arena);
     if (rules.traits & HM_SITE_DECLARED) {
         *service = rules.site.service;
     } else if (!is_granted) {
         return;
     }
+    /* As with `login: none`, workers then remove the identity that a client claims. */
+    rules.site.options.states_login |= reaches_trusting_service(batch, &rules.site);
     hm_rules_write_name(&rules, &text);
     hm_route_put_vhost(out, name, service, rules.traits, hm_buf_view(&text));
 }
@@ -563,6 +635,7 @@ size_t hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writ
     batch.has_wildcards =
         batch.has_declarations &&
         hm_bytes_compare(view->records.items[declared.first]->key, hm_bytes_of_text("*/")) < 0;
+    load_logins(&batch);
     add_due_routes(builder, writer->table, catalog, view);
     /* Sites come first, so that their rules hold before an instance gets requests. */
     for (size_t i = 0; i < builder->outdated.count; i++) {
@@ -575,6 +648,7 @@ size_t hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writ
     builder->pause_until_us =
         hm_max(builder->pause_until_us, now * 1000) + batch.work * PAUSE_US_PER_WORK;
     prune_refusals(builder);
+    hm_route_keys_fini(&batch.trusting);
     hm_arena_fini(&cache.arena);
     return batch.work;
 }

@@ -217,6 +217,58 @@ def test_no_failure_directive_or_second_name_admits_a_client():
         assert not take_requests("wiki") and not take_requests("blog")
 
 
+def test_no_alias_avoids_a_login_that_a_route_inherits():
+    with Sites() as sites:
+        proxy = start_services(sites)
+        announce(sites.hosts[0], "api", start_application("api", handler=Backend))
+        alias = route("/public", "api", strip=True, login="none")
+        apply(sites.control, site(WIKI, "wiki", route("/api", "api"), route("/api/health", "api", login="none"), alias, login=LOGIN))
+        assert [proxy.get(WIKI, f"/public{path}") for path in ("/api/a", "/API", "/api/health", "/a")] == ["401", "401", "200 api", "200 api"]
+        assert proxy.get(WIKI, "/public/api/a", **ALICE) == "200 api"
+        apply(sites.control, site(WIKI, "wiki", route("/api", "api", strip=True), alias, login=LOGIN), options=["--force"])
+        assert proxy.get(WIKI, "/public/a") == "401"
+
+
+def test_the_login_of_one_site_admits_no_request_for_another_site():
+    with Sites() as sites:
+        proxy = start_services(sites)
+        proxy.reload_with({"hivemind.d/host.location": "proxy_set_header Host $http_host;"})
+        other = "staff.corp.internal"
+        apply(sites.control, site(WIKI, "wiki", login=LOGIN), site(other, "wiki", login=LOGIN))
+        assert proxy.get(other, f"http://{WIKI}/", **ALICE) == "403"
+        assert proxy.get(f"{WIKI.upper()}.:80", **ALICE) == proxy.get(WIKI, X_Forwarded_Host=other, **ALICE) == "200 wiki"
+
+
+def test_a_decoded_path_injects_no_identity():
+    with Sites() as sites:
+        proxy = start_services(sites)
+        proxy.reload_with({"hivemind.d/hooks.conf": "location /hooks { proxy_pass http://hivemind_sites$uri; }"})
+        apply(sites.control, site(WIKI, "wiki", route("/hooks", login="none"), login=LOGIN))
+        for line_end in "%0D%0A", "%0A":
+            assert proxy.get(WIKI, f"/hooks/a%20HTTP/1.0{line_end}Remote-User:%20forged{line_end}X:") == "400"
+        assert proxy.get(WIKI, "/hooks/a?text=%0D%0A") == "200 wiki"
+
+
+def test_no_second_site_passes_a_forged_identity_to_a_service_with_a_login():
+    with Sites() as sites:
+        proxy = start_services(sites)
+        announce(sites.hosts[0], "api", start_application("api", handler=Backend))
+
+        def is_forged(service, path):
+            assert proxy.get(BLOG, path, Remote_User="forged") == f"200 {service}"
+            return take_requests(service)[-1][1]["Remote-User"] is not None
+
+        hooks = route("/hooks", login="none")
+        apply(sites.control, site(BLOG, "blog", route("/hooks", "wiki")), site(WIKI, "wiki", hooks, login=LOGIN))
+        assert not is_forged("wiki", "/hooks")
+        apply(sites.control, site(BLOG, "blog", route("/status", "api")), site(WIKI, "wiki", hooks, route("/api", "api", login="none"), login=LOGIN))
+        assert is_forged("api", "/status")  # no login applies to that service
+        apply(sites.control, site(WIKI, "wiki", hooks, route("/api", "api"), login=LOGIN))
+        assert not is_forged("api", "/status")
+        apply(sites.control, site(WIKI, "wiki", route("/api", "api"), login="none"), options=["--force"])
+        assert is_forged("api", "/status")
+
+
 def test_an_outage_of_the_login_service_is_reported():
     with Sites() as sites:
         proxy = start_services(sites)
