@@ -228,6 +228,17 @@ def test_error_reasons_appear_in_the_documented_log_format():
         expect(502, "request_loop", "loop", SHOP, "/named?service=loop")
         until("denials and previews are not errors", lambda: {one["service"]: one["errors"] for one in cluster.get("/traffic")["services"]}
               == {"shop": 1, "absent": 1, "dead": 1, "loop": 5})
+
+        logins = [route(f"/{status}", login={"service": "sso", "path": f"/{status}"}) for status in (403, 500)]
+        cluster.run("announce", "sso", proxy.bad)
+        cluster.run("announce", "wiki", proxy.good)
+        apply(cluster.control, site("wiki.example", "wiki", *logins, route("/small", max_body_size="1K", login="none"),
+                                    login={"service": "sso", "path": "/401"}), options=["--force"])
+        expect(401, "login_required", "-", "wiki.example")
+        expect(403, "login_denied", "-", "wiki.example", "/403")
+        expect(502, "login_failed", "-", "wiki.example", "/500")
+        expect(502, "login_skipped", "wiki", SHOP, "/by-name?vhost=wiki.example")
+        expect(413, "body_too_large", "-", "wiki.example", "/small", {"Content-Length": "2000"})
         cluster.control.kill()
         proxy.stop()
         proxy.start()

@@ -23,19 +23,22 @@ http {
     proxy_set_header Host $host;
     upstream sites { hivemind vhost=$host tag=$arg_tag; }
     upstream named { hivemind service=$arg_service; keepalive 4; }
+    upstream by_name { hivemind vhost=$arg_vhost; }
     upstream absent { hivemind service=absent; }
     server {
         listen 127.0.0.1:%(http)d;
         location / { if ($hivemind_vhost = "") { return 404; } proxy_pass http://sites; }
         location /named { proxy_pass http://named; }
+        location /by-name { proxy_pass http://by_name; }
         location /absent { error_page 502 = /sorry; proxy_pass http://absent; }
         location /grpc { grpc_pass sites; }
+        location = /.hivemind/login { internal; proxy_pass http://sites; }
         location /sorry { return 200; }
         location /gone { return 404; }
         location /status { hivemind_status; }
     }
     server { listen 127.0.0.1:%(good)d; access_log off; return 200; }
-    server { listen 127.0.0.1:%(bad)d; access_log off; return 500; }
+    server { listen 127.0.0.1:%(bad)d; access_log off; location / { return 500; } location /401 { return 401; } location /403 { return 403; } }
 }
 """
 
@@ -49,7 +52,8 @@ def send_request(port, path, headers):
 
 
 class TrafficProxy:
-    """An nginx node. It also has two backends: the port `good` returns status 200, and the port `bad` status 500."""
+    """An nginx node. It also has two backends: the port `good` returns status 200, and the port `bad` status 500,
+    except for the paths /401 and /403."""
 
     def __init__(self, cluster, name, join, log, module):
         self.name, self.dir, self.process = name, cluster.dir / name, None
