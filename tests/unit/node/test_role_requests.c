@@ -293,17 +293,17 @@ TEST(test_an_incomplete_request_table_is_rejected)
     assert_int_equal(hm_request_table_check(&module, &error), HM_BAD_CONFIG);
 }
 
-/* During an upgrade, a request that only this release supports goes to an upgraded node. */
-TEST(test_nodes_of_this_release_are_queried_first)
+/* During an upgrade, a request that only the newer release supports goes to an upgraded node. */
+TEST(test_nodes_of_the_newer_release_are_queried_first)
 {
-    struct cluster cluster = {.feature = HM_FEATURE_LEVEL - 1};
+    struct cluster cluster = {0};
     struct hm_module older = relay_module;
     older.role_request = NULL;
     older.requests = NULL;
     start_seven(&cluster);
     start(&cluster, "r1", &older, false);
     start(&cluster, "r2", &older, false);
-    cluster.feature = 0;
+    cluster.feature = HM_FEATURE_LEVEL + 1;
     start(&cluster, "r3", &relay_module, false);
     size_t requester = start(&cluster, "c4", &control_module, false);
     run_for(&cluster, 3000);
