@@ -847,9 +847,9 @@ static const struct sim_kind scenarios[] = {
 
 static const struct sim_bug bugs[] = {
     {"dc_yes_for_any_list", "federation", 1},    {"dc_promise_freezes_nothing", "federation", 1},
-    {"dc_lost_counts_as_one", "federation", 6},  {"dc_old_list_brings_back", "federation", 1},
+    {"dc_lost_counts_as_one", "federation", 11}, {"dc_old_list_brings_back", "federation", 1},
     {"dc_expiry_deletes_list", "federation", 1}, {"dc_old_answer_counts", "dc_refused", 1},
-    {"dc_sick_answers", "federation", 3},        {0},
+    {"dc_sick_answers", "federation", 4},        {0},
 };
 
 const struct sim_suite sim_dc_suite = {.kinds = kinds, .scenarios = scenarios, .bugs = bugs};
