@@ -71,7 +71,7 @@ hivemind { key_file %(dir)s/key; token_file %(dir)s/nginx.token; include more*.c
 # requests of this benchmark. The stock nginx does not start if a directive or variable is missing here.
 STOCK_EQUIVALENTS = {
     r"hivemind (service|vhost)=[^;]*;": UPSTREAMS["static"],
-    r"hivemind_status;": "return 200 ok;",
+    r"hivemind_(status|ready);": "return 200 ok;",
     r"\$hivemind_certificate(_key)?": "%(dir)s/tls.pem",
     r"\$hivemind_scheme": "$scheme",
     r"\$hivemind_upgrade": "$http_upgrade",
