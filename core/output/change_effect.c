@@ -385,13 +385,47 @@ static void add_wildcard_loss(struct hm_change_effect *effect, const struct new_
 
 /* ---- routes ---- */
 
-/* Adds a line of the reply to HM_ROUTES_TO_SERVICES_REQUEST, if the change has broken that route.
- */
+/* Finds the sites that are lost only if a route points to the service, because its instances
+ * without --vhost then serve no undeclared name (rule 2). Listings do not show routes. */
+static void find_preview_losses(const struct hm_change_effect *effect,
+                                const struct affected_service *service, struct hm_losses *out)
+{
+    struct hm_service_availability before = service->before;
+    struct hm_service_availability after = service->after;
+    before.is_declared = true;
+    after.is_declared = true;
+    hm_availability_losses(&before, &after, out);
+    HM_FILTER(out->items, out->count, loss, loss->vhost.size && !has_loss(effect, loss->vhost));
+}
+
+static bool depends_on_routes(const struct hm_change_effect *effect,
+                              const struct affected_service *service)
+{
+    HM_LOCAL(hm_losses, previews);
+    find_preview_losses(effect, service, &previews);
+    return previews.count > 0 || service->route_loss != HM_CAUSE_NONE;
+}
+
+static void add_preview_losses(struct hm_change_effect *effect,
+                               const struct affected_service *service)
+{
+    HM_LOCAL(hm_losses, previews);
+    find_preview_losses(effect, service, &previews);
+    hm_show_losses(&service->name, &previews, effect->losses);
+    HM_EACH(previews.items, previews.count, loss) {
+        describe_loss(&service->name, loss, &effect->warnings);
+    }
+}
+
+/* Adds the losses that follow from a line of the reply to HM_ROUTES_TO_SERVICES_REQUEST. */
 static void add_route_loss(struct hm_change_effect *effect, struct hm_bytes line)
 {
     struct hm_name name;
     const struct affected_service *target =
         hm_text_name(&line, &name) ? find_affected(effect->measurement, &name) : NULL;
+    if (target) {
+        add_preview_losses(effect, target);
+    }
     if (!target || target->route_loss == HM_CAUSE_NONE) {
         return;
     }
@@ -448,7 +482,7 @@ static void finish_wildcards(struct hm_change_effect *effect)
     hm_buf_printf(&measurement->routes_request, "%llu",
                   (unsigned long long)measurement->report.index);
     HM_EACH(measurement->services, measurement->service_count, service) {
-        if (service->route_loss != HM_CAUSE_NONE) {
+        if (depends_on_routes(effect, service)) {
             hm_buf_printf(&measurement->routes_request, " %s", service->name.text);
             next = HM_EFFECT_STEP_ROUTES;
         }
