@@ -374,9 +374,14 @@ void hm_availability_losses(const struct hm_service_availability *before,
         if (!site->is_granted || !needs_instance) {
             continue;
         }
+        /* A trait of a site is known only where an instance requires it. */
+        struct hm_destination destination = destination_of(site);
+        if (successor && site->role == HM_SITE_ROLE_SITE) {
+            destination.traits |= successor->traits & HM_SITE_RESTRICTED;
+        }
         /* The grant ends with the last announcement, so no other instance can take over. Only a
          * declaration or the failure of a host leaves a grant without an announcement. */
-        const struct hm_instance_set left = select_for_destination(after, destination_of(site));
+        const struct hm_instance_set left = select_for_destination(after, destination);
         struct hm_availability result = evaluate_set(&left, !is_declared(site));
         bool keeps_grant = is_declared(site) || is_announced(successor);
         if (is_announced(site) && !keeps_grant) {
