@@ -31,12 +31,6 @@ struct hm_instance_facts hm_instance_facts_of_view(const struct hm_instance_view
         .vhost_count = view->vhosts_count};
 }
 
-bool hm_instance_view_has_declared(const struct hm_instance_view *view, struct hm_bytes vhost)
-{
-    return HM_FIND(view->sites, view->sites_count, site,
-                   hm_site_view_is_declared(site) && hm_bytes_equal(site->vhost, vhost));
-}
-
 bool hm_instance_facts_equal(const struct hm_instance_facts *a, const struct hm_instance_facts *b)
 {
     if (a->condition != b->condition || a->is_unresponsive != b->is_unresponsive ||

@@ -110,11 +110,6 @@ static inline bool hm_site_view_is_declared(const struct hm_site_view *site)
     return site->cause & HM_SITE_VIEW_DECLARED;
 }
 
-/* Returns true if the instance serves `vhost` as a declared site, so that its rule tags are
- * ignored.
- */
-bool hm_instance_view_has_declared(const struct hm_instance_view *view, struct hm_bytes vhost);
-
 struct hm_availability {
     enum hm_verdict verdict;
     enum hm_cause cause; /* HM_CAUSE_NONE unless the verdict is HM_VERDICT_UNAVAILABLE */

@@ -160,14 +160,6 @@ static const struct hm_claim *find_claim(const struct hm_claimant *claimed, stru
     return HM_FIND(claimed->list, claimed->count, claim, hm_bytes_equal(claim->key, key));
 }
 
-const struct hm_id *hm_claims_holders(const struct hm_claims *claims, struct hm_bytes key,
-                                      const struct hm_name *owner, size_t *count)
-{
-    uint32_t at = find_wanted(claims, key, owner);
-    *count = at == HM_INDEX_END ? 0 : claims->wanted[at].host_count;
-    return *count ? claims->wanted[at].hosts : NULL;
-}
-
 bool hm_claims_next_owner(const struct hm_claims *claims, struct hm_bytes key,
                           struct hm_name *owner)
 {

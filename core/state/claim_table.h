@@ -28,10 +28,6 @@ void hm_claims_set(struct hm_claims *claims, const struct hm_id *host, const str
 /* Returns true if any host claims `key` for `owner`. */
 bool hm_claims_held(const struct hm_claims *claims, struct hm_bytes key,
                     const struct hm_name *owner);
-/* Returns the hosts that claim `key` for `owner`, sorted by ID, or NULL with `*count` 0. Valid
- * until the next hm_claims_set. */
-const struct hm_id *hm_claims_holders(const struct hm_claims *claims, struct hm_bytes key,
-                                      const struct hm_name *owner, size_t *count);
 /* Sets `owner` to the service for which the host with the lowest ID claims `key`. Returns false
  * if no host claims the key. */
 bool hm_claims_next_owner(const struct hm_claims *claims, struct hm_bytes key,
