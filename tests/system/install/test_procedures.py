@@ -6,7 +6,6 @@ import http.client
 import json
 import re
 import subprocess
-import textwrap
 
 import pytest
 
@@ -15,7 +14,6 @@ import previous_release
 from cluster import until
 from dnsquery import A, NOERROR, lookup
 from manual_blocks import read_blocks
-from paths import ROOT
 
 pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 

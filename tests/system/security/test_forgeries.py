@@ -196,8 +196,8 @@ dns:
             elif line == "VISIT":
                 self.nginx.get("/routed", "in.home.arpa")
                 self.nginx.get("/status")
-                for site in "shop.example", "own.example", "in.home.arpa":
-                    nginx_https.visit(self.nginx, site)
+                for name in "shop.example", "own.example", "in.home.arpa":
+                    nginx_https.visit(self.nginx, name)
             elif line.split()[0].isupper():
                 self.request(node, *line.split())
             else:
