@@ -597,7 +597,7 @@ do_install() {
 }
 
 do_deb() {
-    local log=build/deb.log file
+    local log=build/deb.log stage=build/deb-stage file
     if [ $# -gt 0 ] && { [ "$1" != --sign ] || [ $# != 2 ]; }; then usage_error "deb: only --sign KEY"; fi
     is_installed dpkg || fail "packages can be built only on Debian and Ubuntu; use ./build.sh install, or the tarball"
     need $compiler $libraries $packaging
@@ -607,14 +607,18 @@ do_deb() {
         export DEB_BUILD_PROFILES=pkg.hivemind.nonginx
     fi
     build_for /usr
-    rm -rf build/deb
-    mkdir -p build/deb/debug
+    rm -rf build/deb $stage
+    mkdir -p build/deb/debug $stage
+    # Debhelper writes to the tree in which it runs, and its cleanup searches that whole tree. The search fails if a
+    # concurrent build or test deletes a file, so debhelper gets a directory of its own.
+    cp -a debian $stage
     export HIVEMIND_BUILD=$PWD/build HIVEMIND_DEBS=$PWD/build/deb
-    if ! { debian/rules binary && debian/rules clean; } >"$log" 2>&1 </dev/null; then
+    if ! (cd $stage && debian/rules binary) >"$log" 2>&1 </dev/null; then
         tail -20 "$log" >&2
         echo "build.sh: cannot build the packages; the output is in $log" >&2
         exit 1
     fi
+    rm -rf $stage
     # In their own folder, the debug symbols match no pattern of an install command. Ubuntu names these files *.ddeb.
     for file in build/deb/*-dbgsym_*; do
         if [ -e "$file" ]; then mv "$file" "build/deb/debug/$(basename "${file%.*}").deb"; fi

@@ -74,7 +74,7 @@ def list_builds(kind, list_plain_checks, list_sanitized_checks):
     return [
         prepare("build", f"./build.sh build {kind}", after=(QUICK_BUILD,), list_followers=list_plain_checks),
         prepare("build with sanitizers", "./build.sh build san", list_followers=list_sanitized_checks),
-        prepare("build packages", "./build.sh deb", after=("tidy", "build", "build the tarball")),
+        prepare("build packages", "./build.sh deb", after=("build", "build the tarball")),
         prepare(TEST_MACHINES, "tests/python.sh tests/system/machine.py prepare", load=Load.SYSTEM, after=("build",)),
     ]
 
