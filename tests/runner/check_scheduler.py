@@ -12,7 +12,7 @@ import typing
 from check_results import Verdict, read_verdict
 
 COMPUTE_JOBS = len(os.sched_getaffinity(0)) + 1
-SYSTEM_JOBS = 6
+SYSTEM_JOBS = 8
 SYSTEM_JOBS_BESIDE_COMPUTE = 4
 RETRIES_MAX = 5  # if more checks fail, load is not the cause
 PROGRESS_INTERVAL_S = 60
