@@ -18,9 +18,17 @@ MACHINES = range(3)
 HIVEMIND = BUILD / "bin" / "hivemind"
 
 BACKEND = """master_process off; daemon off; pid {directory}/backend{machine}.pid; error_log stderr;
-events {{ worker_connections 1000; }}
-http {{ access_log off; server {{ listen {port}; return 200 {machine}; }} }}
+events {{ worker_connections 8192; }}
+http {{ access_log off; {server} }}
 """
+FAST_SERVER = "server {{ listen {port}; return 200 {machine}; }}"
+# Requests and health checks wait in one queue. As in a real application, an abandoned request still takes its turn.
+LIMITED_SERVER = """limit_req_zone $server_port zone=queue:32k rate={capacity}r/s;
+server {{
+    listen {port};
+    location / {{ limit_req zone=queue burst=100000; limit_req_log_level info; try_files /none @respond; }}
+    location @respond {{ return 200 {machine}; }}
+}}"""
 
 PROXY = """load_module {module};
 user root; daemon off; pid {directory}/nginx.pid; error_log stderr; worker_processes {workers};
@@ -44,12 +52,12 @@ def fetch(address, port):
 
 
 class Stack(System):
-    """A subclass provides start_servers, start_agent, register, drain and undrain."""
+    """A subclass provides start_servers, drain, undrain, and start_agent, which also registers the backend."""
 
-    def __init__(self, stack, is_sticky):
+    def __init__(self, stack, is_sticky, is_tuned):
         self.net = stack.enter_context(contextlib.closing(namespaces.Net(len(MACHINES))))
         super().__init__(stack, None)
-        self.is_sticky, self.backends = is_sticky, {}
+        self.is_sticky, self.is_tuned, self.backends = is_sticky, is_tuned, {}
         self.poll_s = 1  # the longest period of a check or a poll
         # Without a fixed address, the bridge would change its address when a machine is disconnected.
         run("ip", "link", "set", self.net.bridge, "address", "02:00:00:00:00:fe")
@@ -64,18 +72,20 @@ class Stack(System):
     def set_connected(self, machine, is_connected):
         run("ip", "link", "set", self.net.namespaces[machine].link, *(["master", self.net.bridge] if is_connected else ["nomaster"]))
 
-    def start_backend(self, machine):
+    def start_backend(self, machine, capacity=None):
+        """`capacity` limits the requests per second."""
+        server = (LIMITED_SERVER if capacity else FAST_SERVER).format(machine=machine, port=BACKEND_PORT, capacity=capacity)
         path = self.memory / f"backend{machine}.conf"
-        path.write_text(BACKEND.format(directory=self.memory, machine=machine, port=BACKEND_PORT))
+        path.write_text(BACKEND.format(directory=self.memory, machine=machine, server=server))
         self.backends[machine] = self.spawn_on(machine, "backend", "/usr/sbin/nginx", "-c", path)
         until("the backend responds", lambda: fetch(self.address(machine), BACKEND_PORT))
 
-    def start(self):
+    def start(self, machines, capacity):
         self.start_servers()
-        for machine in MACHINES:
-            self.start_backend(machine)
+        for machine in machines:
+            self.start_backend(machine, capacity)
             self.start_agent(machine)
-            self.register(machine)
+        self.await_rotation(machines)
 
     def await_rotation(self, machines):
         """Waits until new clients reach exactly these machines."""
@@ -89,11 +99,16 @@ class Stack(System):
         return list(map(int, run("ps", "--format", "pid=", "--pid", pid, "--ppid", pid).split()))
 
 
+# The timeouts of the tuned Traefik, which also omits a backend after one failed check.
+TUNED_CHECK = "{http: /health, interval: 1s, timeout: 900ms, fall: 1}"
+TUNED_DIRECTIVE = "proxy_connect_timeout 500ms;"
+
+
 class HivemindStack(Stack):
     """nginx has the configuration that `hivemind init` generates."""
 
-    def __init__(self, stack, is_sticky, workers):
-        super().__init__(stack, is_sticky)
+    def __init__(self, stack, is_sticky, is_tuned, workers):
+        super().__init__(stack, is_sticky, is_tuned)
         self.workers = workers
 
     def node_command(self, name, address, roles, rest):
@@ -107,6 +122,9 @@ class HivemindStack(Stack):
         self.servers["server"] = self.spawn("control", self.node_command(
             "control", SERVER, "control", f"control: {{bootstrap: true, root_key: {self.memory}/root.key}}\n"))
         generated_config.install_files(self.memory, 80, 443)
+        if self.is_tuned:
+            (self.memory / "hivemind.d").mkdir(exist_ok=True)
+            (self.memory / "hivemind.d" / "tuned.location").write_text(TUNED_DIRECTIVE)
         path = self.memory / "nginx.conf"
         path.write_text(PROXY.format(module=NGINX_MODULE, directory=self.memory, workers=self.workers, server=SERVER,
                                      sites=generated_config.SITES))
@@ -116,16 +134,14 @@ class HivemindStack(Stack):
         return [HIVEMIND, *arguments, "--socket", self.memory / f"host{machine}.sock"]
 
     def start_agent(self, machine):
+        check = TUNED_CHECK if self.is_tuned else "{http: /health}"
+        service = f"{{name: web, port: {BACKEND_PORT}, vhosts: [{SITE}], sticky: {json.dumps(self.is_sticky)}, check: {check}}}"
         self.hosts[machine] = self.spawn_on(machine, "host", *self.node_command(
-            f"host{machine}", self.address(machine), "host", f"token_file: {self.memory}/host.token\n"))
+            f"host{machine}", self.address(machine), "host", f"token_file: {self.memory}/host.token\nservices: [{service}]\n"))
         until("the host is ready", lambda: subprocess.run(self.command(machine, "status"), capture_output=True, check=False).returncode == 0, 60)
 
     def change(self, machine, *arguments):
         run(*self.net.namespaces[machine].inside, *self.command(machine, *arguments))
-
-    def register(self, machine):
-        sticky = ["--sticky"] if self.is_sticky else []
-        self.change(machine, "announce", "web", BACKEND_PORT, "--vhost", SITE, "--check", "/health", "--wait-healthy", *sticky)
 
     def drain(self, machine):
         self.change(machine, "drain", "web")
@@ -144,9 +160,9 @@ TUNED_LABELS = ["middlewares.retry.retry.attempts=3", "routers.web.middlewares=r
 class TraefikStack(Stack):
     """Traefik reads Consul's catalog."""
 
-    def __init__(self, stack, is_sticky, consul, traefik, is_tuned):
-        super().__init__(stack, is_sticky)
-        self.consul, self.traefik, self.is_tuned = consul, traefik, is_tuned
+    def __init__(self, stack, is_sticky, is_tuned, consul, traefik):
+        super().__init__(stack, is_sticky, is_tuned)
+        self.consul, self.traefik = consul, traefik
         self.poll_s = 1 if is_tuned else 15
 
     def agent_command(self, name, address, **settings):
@@ -167,6 +183,7 @@ class TraefikStack(Stack):
         self.hosts[machine] = self.spawn_on(machine, "host", "env", "--ignore-environment", *self.agent_command(
             f"host{machine}", self.address(machine), retry_join=[SERVER], retry_interval="1s"))
         until("the agent has joined", lambda: Consul.request(self.address(machine), "GET", "/v1/status/leader"), 60)
+        self.register(machine)
 
     def register(self, machine):
         labels = [f"routers.web.rule=Host(`{SITE}`)"]

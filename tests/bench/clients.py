@@ -2,17 +2,19 @@
 
 Requests arrive at random times, whether or not earlier requests have finished. Each has its own connection, and one in ten
 is a POST. A request fails if it has no status 200 after 10 s. A successful request is slow if it takes more than 1 s. Each event
-gets a new cluster, and a failure lasts until clients have noticed nothing for 5 s. The events:
+gets a new cluster, and a failure lasts until clients have noticed nothing for 5 s, or for at most 60 s. The events:
 
   kill         a backend gets SIGKILL
   hang         a backend gets SIGSTOP
   power        a machine loses power
   stall        a machine stops for 3 s
   stall-power  a machine loses power soon after a stall; only the power loss is counted
+  stall-only   the machine of the only backend stops for 3 s
+  overload     the backends run at 85% of their capacity, and the request rate doubles for 3 s
   deploy       each backend in turn is drained, restarted when the proxy has dropped it, and undrained
   cost         no failure: the CPU time of the proxy per request over kept-alive connections, and the memory afterward
 
-The exit code is 1 if a measurement failed, and 3 if a GET request failed with Hivemind."""
+The exit code is 1 if a measurement failed, and 3 if a GET request failed with Hivemind, or its clients did not recover."""
 
 import argparse
 import concurrent.futures
@@ -20,6 +22,7 @@ import contextlib
 import functools
 import http.client
 import itertools
+import math
 import random
 import re
 import resource
@@ -29,17 +32,19 @@ import sys
 import threading
 import time
 
-from client_stacks import MACHINES, SITE, TUNED_LABELS, TUNED_OPTIONS, HivemindStack, TraefikStack, run
+from client_stacks import MACHINES, SITE, TUNED_CHECK, TUNED_DIRECTIVE, TUNED_LABELS, TUNED_OPTIONS, HivemindStack, TraefikStack, run
 from demo import Failed
 from figures import EXIT_FAULT, Figures
 from fleet import parse_list
 from processes import cpu_seconds, memory_kib
 
-TIMEOUT_S, SLOW_S, QUIET_S, EVENT_S_MAX, STALL_S = 10, 1, 5, 120, 3
+TIMEOUT_S, SLOW_S, QUIET_S, EVENT_S_MAX, STALL_S = 10, 1, 5, 60, 3
+UTILIZATION, PEAK_FACTOR, PEAK_S = 0.85, 2, 3
 USERS = 150
 COST_REQUESTS = 50000
 VICTIM = 0
 ROWS = {"GET": ("failed GET requests", "", 0), "POST": ("failed POST requests", "", None), "slow": ("slow requests", "", None),
+        "unrecovered": (f"no recovery within {EVENT_S_MAX} s", "", 0),
         "cpu": ("CPU time of the proxy per request", "us", None), "memory": ("PSS of the server, agents and proxy", "MiB", None)}
 
 
@@ -56,6 +61,9 @@ class Clients:
         for user in range(USERS):
             if self.send(time.monotonic(), "GET", user) == "GET":
                 raise Failed("a request failed before the event")
+        # Each backend gets the same number of sessions. Otherwise, chance could overload a backend before the event.
+        sessions = sorted({header["Cookie"] for header in self.cookies.values()})
+        self.cookies = {user: {"Cookie": cookie} for user, cookie in zip(range(USERS), itertools.cycle(sessions))}
         self.generator.start()
         return self
 
@@ -92,13 +100,15 @@ class Clients:
         return [future.result() for due, future in self.requests.copy() if due >= start]
 
     def await_recovery(self):
-        """Waits for at least 15 s, because a proxy can return to a failed backend after a pause."""
+        """Returns whether the clients have recovered. Waits for at least 15 s, because a proxy can return to a failed backend
+        after a pause."""
         deadline = time.monotonic() + EVENT_S_MAX
         time.sleep(3 * QUIET_S)
         while set(self.results_since(time.monotonic() - QUIET_S)) != {"good"}:
             if time.monotonic() > deadline:
-                raise Failed(f"requests still fail or are slow after {EVENT_S_MAX} s")
+                return False
             time.sleep(1)
+        return True
 
 
 # ---- events ----
@@ -108,12 +118,12 @@ def signal_machine(system, number):
         process.send_signal(number)
 
 
-def cut_power(system):
+def cut_power(system, _clients):
     system.set_connected(VICTIM, False)
     signal_machine(system, signal.SIGKILL)
 
 
-def stall_machine(system):
+def stall_machine(system, _clients=None):
     system.set_connected(VICTIM, False)
     signal_machine(system, signal.SIGSTOP)
     time.sleep(STALL_S)
@@ -121,7 +131,7 @@ def stall_machine(system):
     signal_machine(system, signal.SIGCONT)
 
 
-def deploy_release(system):
+def deploy_release(system, _clients):
     for machine in MACHINES:
         system.drain(machine)
         system.await_rotation(set(MACHINES) - {machine})
@@ -133,9 +143,16 @@ def deploy_release(system):
         system.await_rotation(MACHINES)
 
 
-EVENTS = {"kill": lambda system: system.backends[VICTIM].kill(),
-          "hang": lambda system: system.backends[VICTIM].send_signal(signal.SIGSTOP),
-          "power": cut_power, "stall": stall_machine, "stall-power": cut_power, "deploy": deploy_release}
+def send_peak(_system, clients):
+    clients.rate *= PEAK_FACTOR
+    time.sleep(PEAK_S)
+    clients.rate //= PEAK_FACTOR
+
+
+EVENTS = {"kill": lambda system, _: system.backends[VICTIM].kill(),
+          "hang": lambda system, _: system.backends[VICTIM].send_signal(signal.SIGSTOP),
+          "power": cut_power, "stall": stall_machine, "stall-power": cut_power, "stall-only": stall_machine,
+          "overload": send_peak, "deploy": deploy_release}
 
 
 # ---- measuring ----
@@ -156,8 +173,8 @@ def measure_event(create_system, event, is_sticky, rate):
     """Returns values for some keys of ROWS."""
     with contextlib.ExitStack() as stack:
         system = create_system(stack, is_sticky)
-        system.start()
-        system.await_rotation(MACHINES)
+        system.start(machines=[VICTIM] if event == "stall-only" else MACHINES,
+                     capacity=math.ceil(rate / UTILIZATION / len(MACHINES)) if event == "overload" else None)
         if event == "cost":
             return measure_cost(system)
         if event == "stall-power":
@@ -167,10 +184,10 @@ def measure_event(create_system, event, is_sticky, rate):
         with Clients(rate) as clients:
             time.sleep(2 + random.uniform(0, system.poll_s))  # the event must not be in step with checks and polls
             start = time.monotonic()
-            EVENTS[event](system)
-            clients.await_recovery()
+            EVENTS[event](system, clients)
+            has_recovered = clients.await_recovery()
         results = clients.results_since(start)
-        return {key: results.count(key) for key in ("GET", "POST", "slow")}
+        return {key: results.count(key) for key in ("GET", "POST", "slow")} | {"unrecovered": int(not has_recovered)}
 
 
 def add_rows(figures, event, sessions, options):
@@ -179,23 +196,28 @@ def add_rows(figures, event, sessions, options):
         print(f"bench clients: {event}, {sessions}, {name}: {result}", file=sys.stderr, flush=True)
         return result
 
-    own = {workers: measure(f"{workers} workers", HivemindStack, workers=workers) for workers in options.workers}
+    own = {}
+    for setup in options.setups:
+        for workers in options.workers[:1] if setup == "tuned" else options.workers:
+            label = f"{setup}, {workers} workers"
+            own[label] = measure(label, HivemindStack, is_tuned=setup == "tuned", workers=workers)
     peers = {f"traefik {setup}": measure(f"traefik {setup}", TraefikStack, consul=options.consul, traefik=options.traefik,
-                                         is_tuned=setup == "tuned") for setup in ("default", "tuned") if options.consul}
-    for workers, result in own.items():
+                                         is_tuned=setup == "tuned") for setup in options.setups if options.consul}
+    for label, result in own.items():
         for key, (peer, peer_result) in itertools.product(result, peers.items() or [(None, {})]):
             name, unit, goal = ROWS[key]
-            figures.add(f"{event}, {sessions}, {workers} workers: {name}", result[key], unit, goal, peer, peer_result.get(key))
+            figures.add(f"{event}, {sessions}, {label}: {name}", result[key], unit, goal, peer, peer_result.get(key))
 
 
 def parse_options():
     parser = argparse.ArgumentParser(prog="bench clients", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--events", type=parse_list([*EVENTS, "cost"]), default=[*EVENTS, "cost"], help="default: all")
     parser.add_argument("--sessions", type=parse_list(["plain", "sticky"]), default="plain,sticky", help="default: %(default)s")
+    parser.add_argument("--setups", type=parse_list(["default", "tuned"]), default="default,tuned", help="default: %(default)s")
     parser.add_argument("--workers", type=lambda text: list(map(int, text.split(","))), default="2,16",
-                        help="worker processes of nginx; default: %(default)s")
+                        help="worker processes of nginx; the tuned setup uses only the first number; default: %(default)s")
     parser.add_argument("--rate", type=int, default=200, help="requests per second; default: %(default)s")
-    parser.add_argument("--consul", metavar="PROGRAM", help="also measure Consul with Traefik, with defaults and tuned")
+    parser.add_argument("--consul", metavar="PROGRAM", help="also measure Consul with Traefik")
     parser.add_argument("--traefik", metavar="PROGRAM")
     parser.add_argument("--json", metavar="FILE", help="write the figures")
     options = parser.parse_args()
@@ -214,6 +236,7 @@ def main():
     figures = Figures("nginx has the generated configuration, 4096 connections per worker and, like Traefik, no access log.",
                       "The instances have an HTTP check. Consul has no default interval, and gets 10 s; tuned, 1 s with a timeout of 1 s.",
                       "Consul's agents have `retry_interval: 1s`. Neither Consul nor Traefik checks for updates.",
+                      f"The tuned Hivemind has `check: {TUNED_CHECK}` and `{TUNED_DIRECTIVE}`",
                       f"The tuned Traefik has {' '.join(TUNED_OPTIONS + TUNED_LABELS)}.")
     code = 0
     for event, sessions in itertools.product(options.events, options.sessions):

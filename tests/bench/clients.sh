@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# clients.sh [--events E,..] [--workers N,..] [--sessions S,..] [--consul PROGRAM --traefik PROGRAM] [--json FILE]: counts the
-# failed and slow requests while backends and machines fail; see clients.py.
+# clients.sh [--events E,..] [--workers N,..] [--sessions S,..] [--setups S,..] [--consul PROGRAM --traefik PROGRAM]
+# [--json FILE]: counts the failed and slow requests while backends and machines fail; see clients.py.
 # packages: apache2-utils
 set -euo pipefail
 cd "$(dirname "$0")/../.."
