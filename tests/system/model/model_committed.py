@@ -5,15 +5,25 @@ The rules come from "The six rules" in sites.md, and from "Ownership and takeove
 import dataclasses
 import typing
 
-from model_names import matching_sites
+from model_names import SERVICES, matching_sites
 from model_rules import Declaration, Registration
 
 
 class Departure(typing.NamedTuple):
-    """How an undrained instance, or one of its names, has gone ("Drains and alerts" in availability.md)."""
-    instance: Registration
+    """How an undrained instance has stopped serving one of its names ("Drains and alerts" in availability.md)."""
+    instance: Registration  # with at most that name
     manner: str  # "drained", "failed" or "deregistered"
     event: int  # the same number for the instances that go together
+
+    @property
+    def subject(self):
+        return self.instance.service, self.instance.vhosts
+
+
+def split_by_name(instances):
+    """Returns {(key, names): the instance with only these names} for each single name. An instance without names counts once."""
+    return {(instance.key, names): instance._replace(vhosts=names)
+            for instance in instances for names in [(site,) for site in instance.vhosts] or [()]}
 
 
 @dataclasses.dataclass
@@ -26,7 +36,7 @@ class Committed:
     lost: dict = dataclasses.field(default_factory=dict)  # service or site: its failed last host, until it is forgotten
     deployed: set = dataclasses.field(default_factory=set)  # the services of declared sites that have had an instance
     undrained: dict = dataclasses.field(default_factory=dict)  # host: those of its registrations that are not drained
-    departures: list = dataclasses.field(default_factory=list, compare=False)  # of undrained instances, oldest first
+    departures: list = dataclasses.field(default_factory=list, compare=False)  # the latest of each name, oldest first
     last_hosts: dict = dataclasses.field(default_factory=dict)  # site: the host that last made it reserved
 
     def all_instances(self):
@@ -90,21 +100,38 @@ class Committed:
         """Replaces all registrations of a host, which may be joining."""
         previous = self.instances.get(host)
         self.instances[host] = instances
-        drained = {instance.key for instance in instances if instance not in undrained}
-        self.replace_undrained(host, undrained, lambda instance: "drained" if instance.key in drained else "deregistered")
+        self.end_failure(host, {instance.service for instance in instances})
+        self.replace_undrained(host, undrained, "deregistered")
         self.release_sites(host, previous)
         self.grant_sites(instances)
         self.update_deployed()
 
-    def replace_undrained(self, host, undrained, manner_of):
-        event = len(self.departures)
-        departures = [Departure(instance, manner_of(instance), event) for instance in self.undrained.get(host, ()) if instance not in undrained]
-        self.departures += [departure for departure in departures if departure.manner != "deregistered" or self.is_declared_for(departure.instance)]
+    def replace_undrained(self, host, undrained, absence):
+        """`absence` is the manner in which an instance has gone that is no longer registered."""
+        event = self.departures[-1].event + 1 if self.departures else 0
+        registered, remaining = split_by_name(self.instances.get(host, ())), split_by_name(undrained)
+        gone = [Departure(instance, "drained" if entry in registered else absence, event)
+                for entry, instance in split_by_name(self.undrained.get(host, ())).items() if entry not in remaining]
+        subjects = {departure.subject for departure in gone}
+        self.departures = [departure for departure in self.departures if departure.subject not in subjects] + gone
+        self.drop_ignored_departures()
         self.undrained[host] = undrained
 
+    def end_failure(self, host, services):
+        """The instances of these services that the host has lost in its failure now count as deregistered."""
+        self.departures = [departure._replace(manner="deregistered")
+                           if (departure.instance.host, departure.manner) == (host, "failed") and departure.instance.service in services
+                           else departure for departure in self.departures]
+        self.drop_ignored_departures()
+
+    def drop_ignored_departures(self):
+        self.departures = [departure for departure in self.departures
+                           if departure.manner != "deregistered" or self.is_declared_for(departure.instance)]
+
     def fail_host(self, host):
-        self.replace_undrained(host, [], lambda instance: "failed")
-        for instance in self.instances.pop(host):
+        instances = self.instances.pop(host)
+        self.replace_undrained(host, [], "failed")
+        for instance in instances:
             if all(other.service != instance.service for other in self.all_instances()):
                 self.lost[instance.service] = host
             for site in self.undeclared(self.claims_of(instance)):
@@ -119,11 +146,8 @@ class Committed:
 
     def forget(self, name):
         """`name` is a host or a service."""
-        for number, departure in enumerate(self.departures):
-            if departure.instance.service == name:
-                self.departures[number] = departure._replace(manner="drained")
-            elif (departure.instance.host, departure.manner) == (name, "failed"):
-                self.departures[number] = departure._replace(manner="deregistered")
+        self.departures = [departure for departure in self.departures if departure.instance.service != name]
+        self.end_failure(name, SERVICES)
         self.deployed -= self.absent_services() & {name}
         self.lost = {lost: host for lost, host in self.lost.items() if name not in (lost, host, self.owners.get(lost))}
 

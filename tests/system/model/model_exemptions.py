@@ -5,6 +5,7 @@ A set of permitted answers is not an exemption: the model returns such a set whe
 import time
 
 from model_names import CACHED_PAGE, matching_sites
+from model_routing import has_prefix
 
 # ---- responses ----
 
@@ -34,6 +35,13 @@ def may_be_cached(request):
 def may_pass_while_settling(request):
     """A forwarded host makes a request depend on two sites, and nginx applies a change site by site."""
     return bool(request.forwarded_host)
+
+
+def may_have_other_aliases(earlier, router, request):
+    """Below a wildcard, the service of a name decides which pages a route with `strip` leads to, and so which allowlists protect
+    that alias (rule 3 in sites.md). An announcement can change that service."""
+    old, new = (one.committed.rules_of(one.site_of(request.domain) or request.domain) for one in (earlier, router))
+    return old.service != new.service and any(route.strip and has_prefix(request.path, route.prefix) for route in new.routes)
 
 
 def may_repeat_broken_page(run):

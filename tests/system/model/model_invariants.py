@@ -356,8 +356,9 @@ def check_allowlists_stay(run):
     """Compares with every earlier response since the last site command or restore, so a name can also vanish in between."""
     for (proxy, request), response in run.responses.items():
         if response.status != 404 and request in run.denials and not exemptions.may_pass_while_settling(request):
-            ensure(run.denials[request] == is_denial(response),
-                   f"nginx {proxy.name}: {request} was {'denied' if run.denials[request] else 'admitted'} earlier, and now gets {response}")
+            was_denied, earlier = run.denials[request]
+            ensure(was_denied == is_denial(response) or exemptions.may_have_other_aliases(earlier, run.router, request),
+                   f"nginx {proxy.name}: {request} was {'denied' if was_denied else 'admitted'} earlier, and now gets {response}")
 
 
 def check_routing_of_release_1_3(run):

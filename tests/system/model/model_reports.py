@@ -43,14 +43,13 @@ def cause_of(state, service, site=None):
 def problem_cause(state, service, site=None):
     """A drain silences an outage only if it has removed the last undrained instance."""
     cause, committed = cause_of(state, service, site), state.committed
-    is_declared = not site or site in committed.declared
     departures = [departure for departure in committed.departures
                   if departure.instance.service == service and (not site or committed.serves(departure.instance, site))
-                  and (departure.manner != "deregistered" or is_declared and committed.is_declared_for(departure.instance))]
+                  and (departure.manner != "deregistered" or committed.is_declared_for(departure.instance))]
     if cause != "drained" or not departures:
         return cause
     manners = {departure.manner for departure in departures if departure.event == departures[-1].event}
-    return "host_failed" if "failed" in manners else "no_instance" if "deregistered" in manners else cause
+    return cause if "drained" in manners else "host_failed" if "failed" in manners else "no_instance"
 
 
 def verdict_of(state, service, site=None):

@@ -95,7 +95,7 @@ class Run:
         self.alerted_problems = set()  # the critical problems that have lasted since the step await-alerts
         self.past_problems = set()  # the critical problems of all steps so far
         self.restored_at = -math.inf
-        self.denials = {}  # request: whether it was denied, for each response since the last site command or restore
+        self.denials = {}  # request: (whether it was denied, the router), for each response since the last site command or restore
         self.lingering = {}  # site: the time until which nginx may still know the withdrawn site
         self.last_routers = {}  # site: the router of the last earlier step in which the site had an owner
         self.cookies = collections.defaultdict(dict)  # service: {endpoint: the value of its cookie}
@@ -168,8 +168,8 @@ class Run:
         self.failed_attempts.clear()
 
     def note_denials(self):
-        self.denials.update({request: invariants.is_denial(response) for (_, request), response in self.settled_responses().items()
-                             if response.status != 404})
+        self.denials.update({request: (invariants.is_denial(response), self.router)
+                             for (_, request), response in self.settled_responses().items() if response.status != 404})
 
     def note_withdrawn_sites(self):
         now = time.monotonic()
