@@ -116,14 +116,15 @@ enum verdict { VERDICT_IRRELEVANT, VERDICT_EVIDENCE, VERDICT_PROOF, VERDICT_DISP
 
 /* Judges another path to the page of `subject`. The paths before the change show whether `subject`
  * lifts one of the page's `restrictions`, and the paths afterward whether its own restrictions have
- * a bypass. */
+ * a bypass. A path without the login excuses no further path without that login. */
 static enum verdict judge_path(const struct pages *pages, enum hm_compared_side side,
                                const struct hm_site_location *subject,
                                const struct hm_site_location *other, unsigned restrictions)
 {
     if (side == HM_BEFORE) {
         if (hm_compared_sites_includes(pages->sites, other, subject)) {
-            return VERDICT_DISPROOF;
+            bool is_excuse = restrictions != HM_RESTRICTION_LOGIN && !other->path.is_redirected;
+            return is_excuse ? VERDICT_DISPROOF : VERDICT_IRRELEVANT;
         }
         bool is_kept =
             restrictions != HM_RESTRICTION_ALL &&
@@ -201,7 +202,9 @@ static struct path_change compare_path(const struct pages *pages,
     struct path_change change = {name,
                                  hm_compared_sites_locate(pages->sites, name, HM_BEFORE, path),
                                  hm_compared_sites_locate(pages->sites, name, HM_AFTER, path)};
-    change.keeps_page = hm_instance_group_serves(pages->group, pages->service, name, HM_BEFORE) &&
+    bool ends_redirect = change.before.path.is_redirected && !change.after.path.is_redirected;
+    change.keeps_page = !ends_redirect &&
+                        hm_instance_group_serves(pages->group, pages->service, name, HM_BEFORE) &&
                         hm_site_paths_share_page(&change.before.path, &change.after.path);
     return change;
 }
@@ -254,11 +257,16 @@ static bool is_login_intended(struct pages *pages, const struct path_change *cha
     const struct hm_name_rules *before = change->before.rules, *after = change->after.rules;
     struct hm_bytes path = change->after.path.path;
     (void)find_old_boundaries(pages);
+    bool is_in_file = after->traits & HM_SITE_DECLARED ||
+                      (change->name->has_new_rules && hm_site_route_at(&after->site, path));
     if (!pages->has_login || hm_compared_name_loses_allowlist(change->name) ||
-        (after->traits & HM_SITE_DECLARED && hm_site_states_login(&after->site, path))) {
+        (is_in_file && hm_site_states_login(&after->site, path))) {
         return true;
     }
-    if (!change->keeps_page || !change->name->has_new_rules) {
+    /* A path that is older than the login of its page has never stated that it needs none. */
+    bool has_key = change->before.path.audience.login ||
+                   hm_site_find_options(&after->site, path, HM_SITE_OPTION_LOGIN)->states_login;
+    if (!has_key || !change->keeps_page || !change->name->has_new_rules) {
         return false;
     }
     const struct hm_audience restated =
@@ -269,15 +277,13 @@ static bool is_login_intended(struct pages *pages, const struct path_change *cha
 static void check_opening(struct pages *pages, const struct path_change *change)
 {
     struct hm_bytes path = change->after.path.path;
-    unsigned unintended = 0;
-    if (!is_allow_intended(pages, change)) {
-        unintended |= HM_RESTRICTION_ALLOW;
-    }
+    const struct hm_site_location *other = NULL;
     if (!is_login_intended(pages, change)) {
-        unintended |= HM_RESTRICTION_LOGIN;
+        other = search_page(pages, HM_BEFORE, &change->after, HM_RESTRICTION_LOGIN);
     }
-    const struct hm_site_location *other =
-        unintended ? search_page(pages, HM_BEFORE, &change->after, unintended) : NULL;
+    if (!other && !is_allow_intended(pages, change)) {
+        other = search_page(pages, HM_BEFORE, &change->after, HM_RESTRICTION_ALLOW);
+    }
     bool is_side_effect = other != NULL;
     /* It is usual that the sites of one service state different allowlists. */
     if (!other && hm_audience_is_public(&change->after.path.audience)) {
@@ -349,27 +355,30 @@ static bool check_pages(struct pages *pages, const struct hm_compared_name *subj
     return may_open;
 }
 
-/* Returns true if a route has ended, or selects another backend. Its prefix can then reach pages
- * that a different service used to cover. */
-static bool has_moved_route(const struct hm_compared_name *subject)
+/* Adds the backend path of each route that has ended, or selects another backend. Its prefix can
+ * then reach pages that a different service or a redirect used to cover. */
+static void add_moved_routes(const struct pages *pages, const struct hm_compared_name *subject,
+                             struct hm_text_map *backend_paths)
 {
     const struct hm_name_rules *before = subject->rules[HM_BEFORE];
+    const struct hm_site_declaration *after = &subject->rules[HM_AFTER]->site;
     for (size_t i = 0; before && i < before->site.routes_count; i++) {
         const struct hm_declared_route *old = &before->site.routes[i];
-        const struct hm_declared_route *route =
-            hm_site_route_at(&subject->rules[HM_AFTER]->site, old->prefix);
-        if (!route || route->strip != old->strip ||
+        const struct hm_declared_route *route = hm_site_route_at(after, old->prefix);
+        if (!route || route->strip != old->strip || (old->redirect.size && !route->redirect.size) ||
             !hm_name_equal(&route->service, &old->service)) {
-            return true;
+            hm_text_map_insert(backend_paths, hm_site_backend_path(after, old->prefix),
+                               arena_of(pages))
+                ->value = backend_paths; /* any value but NULL */
         }
     }
-    return false;
 }
 
 /* The other names of the instances matter only if the subject itself offers more than before. */
 static void check_subject(struct pages *pages, const struct hm_compared_name *subject)
 {
     HM_LOCAL(hm_text_map, own);
+    HM_LOCAL(hm_text_map, moved);
     if (!hm_instance_group_serves(pages->group, pages->service, subject, HM_AFTER)) {
         return;
     }
@@ -377,7 +386,9 @@ static void check_subject(struct pages *pages, const struct hm_compared_name *su
     if (hm_instance_group_serves(pages->group, pages->service, subject, HM_BEFORE)) {
         add_boundaries(pages, subject, HM_BEFORE, &own);
     }
-    if (check_pages(pages, subject, &own, NULL) || has_moved_route(subject)) {
+    add_moved_routes(pages, subject, &moved);
+    if (check_pages(pages, subject, &own, NULL) || moved.count) {
+        (void)check_pages(pages, subject, &moved, &own);
         (void)check_pages(pages, subject, find_old_boundaries(pages), &own);
     }
 }

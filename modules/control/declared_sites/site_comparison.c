@@ -185,6 +185,33 @@ static void check_deletion(struct hm_compared_sites *sites, const struct hm_comp
     }
 }
 
+/* Omitting a login does not remove the login, whichever instances the path has or will have. */
+static void check_omitted_logins(struct hm_compared_sites *sites,
+                                 const struct hm_compared_name *name, struct hm_text_map *opened)
+{
+    const struct hm_name_rules *before = name->rules[HM_BEFORE], *after = name->rules[HM_AFTER];
+    if (!is_declared(before) || is_redirect(before) || !is_declared(after) || is_redirect(after)) {
+        return;
+    }
+    for (size_t i = 0; i <= before->site.routes_count; i++) {
+        const struct hm_declared_route *route = i ? &before->site.routes[i - 1] : NULL;
+        const struct hm_site_login *login =
+            hm_site_options_login(route ? &route->options : &before->site.options);
+        struct hm_bytes path = route ? route->prefix : ROOT;
+        if (!login || hm_site_states_login(&after->site, path) ||
+            hm_site_login_equal(login, hm_site_find_login(&after->site, path).login)) {
+            continue;
+        }
+        (void)hm_path_set_add(opened, name, path, &sites->effects->arena);
+        struct hm_site_effect *effect =
+            hm_compared_sites_report(sites, HM_SITE_EFFECT_SIDE_EFFECT, name, path);
+        if (effect) {
+            effect->other = effect->before;
+            effect->other.instance_count = 0;
+        }
+    }
+}
+
 /* ---- the comparison ---- */
 
 static int compare_effects(const void *left, const void *right)
@@ -207,6 +234,7 @@ void hm_sites_compare(const struct hm_records *before, const struct hm_site_prev
     const size_t subject_count = sites.names.count; /* only the subjects are loaded so far */
     for (size_t i = 0; i < subject_count && !hm_compared_sites_is_exhausted(&sites); i++) {
         check_deletion(&sites, sites.names.entries[i].value);
+        check_omitted_logins(&sites, sites.names.entries[i].value, &opened);
         check_availability(&sites, sites.names.entries[i].value);
     }
     HM_EACH(sites.services.entries, sites.services.count, service) {

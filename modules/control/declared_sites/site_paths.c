@@ -69,9 +69,12 @@ struct hm_site_path hm_site_path_resolve(const struct hm_site_declaration *site,
                                          struct hm_bytes path, struct hm_arena *arena)
 {
     const struct hm_declared_route *route = hm_site_find_route(site, path);
-    return (struct hm_site_path){path, route, hm_site_service_of(site, route),
-                                 hm_site_backend_path(site, path),
-                                 find_audience(site, path, arena)};
+    return (struct hm_site_path){.path = path,
+                                 .route = route,
+                                 .service = hm_site_service_of(site, route),
+                                 .backend_path = hm_site_backend_path(site, path),
+                                 .audience = find_audience(site, path, arena),
+                                 .is_redirected = hm_site_find_redirect(site, path) != NULL};
 }
 
 bool hm_site_paths_share_page(const struct hm_site_path *a, const struct hm_site_path *b)

@@ -33,6 +33,7 @@ struct hm_site_path {
     const struct hm_name *service;
     struct hm_bytes backend_path;
     struct hm_audience audience;
+    bool is_redirected; /* only other spellings of the path reach the backend */
 };
 
 /* Resolves a normalized URI. An allowlist that the declaration lacks is allocated in `arena`. */

@@ -398,7 +398,7 @@ static void declare_shop_with(const char *keys)
 TEST(only_login_none_removes_a_login_without_force, set_up, tear_down)
 {
     declare_shop_with(LOGIN ", routes: [{prefix: /a, timeout: 5s}]");
-    ASSERT_CHANGE(SHOP_WITH(""), "side_effect shop/, opened shop/a");
+    ASSERT_CHANGE(SHOP_WITH(""), "side_effect shop/, side_effect shop/a");
     assert_message("state `login: none`");
     ASSERT_CHANGE(SHOP_WITH(LOGIN), "");
     ASSERT_CHANGE(SHOP_WITH("login: none"), "opened shop/");
@@ -423,6 +423,56 @@ TEST(a_stated_exemption_in_another_site_only_warns, set_up, tear_down)
 {
     declare_shop_with(LOGIN);
     ASSERT_CHANGE(SITE("blog", "blog", "any", DOCS_ROUTE ", login: none}]"), "opened blog/docs");
+}
+
+TEST(a_name_without_the_login_excuses_no_other_name, set_up, tear_down)
+{
+    declare_shop_with(LOGIN);
+    ASSERT_CHANGE(SITE("open", "shop", "any", "login: none"), "opened open/");
+    ASSERT_CHANGE(SITE("store", "shop", "any", ""), "side_effect store/");
+    ASSERT_CHANGE(SHOP_WITH(""), "side_effect shop/");
+}
+
+TEST(a_login_does_not_end_with_the_instances_of_its_path, set_up, tear_down)
+{
+    declare_shop_with(LOGIN);
+    ASSERT_CHANGE(SITE("shop", "blog", "any", ""), "side_effect shop/");
+    add_instance("wiki", PREVIEW, "");
+    ASSERT_CHANGE(SITE("wiki", "wiki", "any", LOGIN), "no_instance wiki/");
+    ASSERT_CHANGE(SITE("wiki", "wiki", "any", ""), "side_effect wiki/, no_instance wiki/");
+}
+
+TEST(a_wider_allowlist_states_no_exemption_from_a_login, set_up, tear_down)
+{
+    declare_shop_with(LOGIN);
+    ASSERT_CHANGE(SITE("store", "shop", "none", ""), "");
+    ASSERT_CHANGE(SITE("store", "shop", "any", ""), "side_effect store/");
+}
+
+TEST(a_removed_route_or_redirect_uncovers_the_pages_of_a_login, set_up, tear_down)
+{
+#define STORE_WITH(routes) SITE("store", "shop", "any", "routes: [" routes "]")
+    declare_shop_with("");
+    ASSERT_CHANGE(STORE_WITH("{prefix: /a, service: blog}, {prefix: /b, redirect: /}"), "");
+    ASSERT_CHANGE(SHOP_WITH(LOGIN), "bypassed shop/");
+    ASSERT_CHANGE(STORE_WITH("{prefix: /a, service: blog}"), "side_effect store/b");
+    ASSERT_CHANGE(STORE_WITH(""), "side_effect store/a");
+}
+
+TEST(a_redirected_path_excuses_no_opening, set_up, tear_down)
+{
+    declare_shop_with("routes: [" ADMIN_ROUTE "]");
+    (void)change(STORE_WITH("{prefix: /admin, redirect: /}"), NULL);
+    ASSERT_CHANGE(SITE("third", "shop", "any", ""), "side_effect third/admin");
+}
+
+TEST(a_preview_follows_the_exemption_that_its_wildcard_states, set_up, tear_down)
+{
+    allow_wildcard();
+    declare_shop_with(LOGIN);
+    add_instance("blog", "a.dev.example", "");
+    ASSERT_CHANGE(SITE("*.dev", "blog", "any", DOCS_ROUTE ", login: none}]"),
+                  "opened *.dev/docs, opened a.dev/docs");
 }
 
 TEST(deleting_a_site_with_a_login_requires_force, set_up, tear_down)
