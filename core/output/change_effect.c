@@ -436,8 +436,9 @@ static void add_route_loss(struct hm_change_effect *effect, struct hm_bytes line
                         hm_json_text(path));
     const char *reason = loss.cause == HM_CAUSE_NO_INSTANCE ? "no instance without --vhost is left"
                                                             : hm_cause_text(loss.cause);
-    hm_buf_printf(&effect->warnings, "the route %.*s%.*s to service %s is unavailable: %s\n",
-                  HM_TEXT(loss.vhost), HM_TEXT(path), name.text, reason);
+    hm_buf_printf(&effect->warnings, "the %s %.*s%.*s to service %s is unavailable: %s\n",
+                  path.size ? "route" : "login of", HM_TEXT(loss.vhost), HM_TEXT(path), name.text,
+                  reason);
 }
 
 /* ---- the steps, from the last to the first ---- */

@@ -90,6 +90,26 @@ struct hm_bytes hm_site_backend_path(const struct hm_site_declaration *site, str
     return rest.size ? rest : hm_bytes_of_text("/");
 }
 
+bool hm_site_next_dependent_prefix(const struct hm_site_declaration *site,
+                                   const struct hm_name *service, size_t *cursor,
+                                   struct hm_bytes *prefix)
+{
+    if (*cursor == 0 && hm_name_equal_nocase(&site->options.login.service, service)) {
+        *cursor = SIZE_MAX;
+        *prefix = hm_bytes_of_text("");
+        return true;
+    }
+    while (*cursor < site->routes_count) {
+        const struct hm_declared_route *route = &site->routes[(*cursor)++];
+        if (hm_name_equal_nocase(&route->service, service) ||
+            hm_name_equal_nocase(&route->options.login.service, service)) {
+            *prefix = route->prefix;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- allowlists ---- */
 
 static hm_route_set set_of_route(const struct hm_site_declaration *site,

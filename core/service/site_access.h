@@ -50,6 +50,13 @@ static inline const struct hm_name *hm_site_service_of(const struct hm_site_decl
 /* Returns the path that the backend receives for `path`, as a view of `path` or of a constant. */
 struct hm_bytes hm_site_backend_path(const struct hm_site_declaration *site, struct hm_bytes path);
 
+/* Iterates over the prefixes that need `service`, as the target of a route or for a login. If the
+ * login of the whole site needs the service, the only prefix is empty. Start with `*cursor` 0.
+ * Returns false at the end, with `prefix` unchanged. */
+bool hm_site_next_dependent_prefix(const struct hm_site_declaration *site,
+                                   const struct hm_name *service, size_t *cursor,
+                                   struct hm_bytes *prefix);
+
 /* A set of a site's routes: bit i stands for routes[i]. */
 typedef uint32_t hm_route_set;
 

@@ -12,8 +12,8 @@
 
 #define ROUTES_MAX 128u
 
-/* Appends the routes to a service, and counts them in `count`. Omits the routes of the service's
- * own sites, which have the instances of their site. */
+/* Appends the routes and logins to a service, and counts them in `count`. Omits the routes of the
+ * service's own sites, which have the instances of their site. */
 static void add_routes(const struct hm_records *records, const struct hm_name *target,
                        size_t *count, struct hm_buf *out)
 {
@@ -26,12 +26,12 @@ static void add_routes(const struct hm_records *records, const struct hm_name *t
             hm_name_equal_nocase(&declared.site.service, target)) {
             continue;
         }
-        HM_EACH(declared.site.routes, declared.site.routes_count, route) {
-            if (*count < ROUTES_MAX && hm_name_equal_nocase(&route->service, target)) {
-                hm_buf_printf(out, "%s %.*s %.*s\n", route->service.text, HM_TEXT(site),
-                              HM_TEXT(route->prefix));
-                (*count)++;
-            }
+        struct hm_bytes prefix;
+        size_t cursor = 0;
+        while (*count < ROUTES_MAX &&
+               hm_site_next_dependent_prefix(&declared.site, target, &cursor, &prefix)) {
+            hm_buf_printf(out, "%s %.*s %.*s\n", target->text, HM_TEXT(site), HM_TEXT(prefix));
+            (*count)++;
         }
     }
 }

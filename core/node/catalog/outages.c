@@ -36,17 +36,16 @@ static void add_site(const struct hm_catalog *catalog, const struct hm_indexed_s
         (struct hm_outage){offer->name, vhost, (uint8_t)cause, hm_cause_is_critical(cause)};
 }
 
-/* Appends the name of a site, followed by the prefix of its first route to the service. */
+/* Appends the name of a site, followed by its first prefix that needs the service. */
 static void describe_route(const struct hm_records *records, struct hm_bytes site,
                            const struct hm_name *service, struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_name_rules rules = hm_site_rules_of(records, site, service, &arena);
-    const struct hm_declared_route *route = HM_FIND(rules.site.routes, rules.site.routes_count, one,
-                                                    hm_name_equal_nocase(&one->service, service));
+    struct hm_bytes prefix;
     hm_buf_append(out, site.data, site.size);
-    if (route) {
-        hm_buf_append(out, route->prefix.data, route->prefix.size);
+    if (hm_site_next_dependent_prefix(&rules.site, service, &(size_t){0}, &prefix)) {
+        hm_buf_append(out, prefix.data, prefix.size);
     }
 }
 

@@ -172,11 +172,10 @@ static void list_losses(const struct hm_records *records, struct replacement *re
             continue;
         }
         hm_buf_printf(out, "%s%.*s", replacement->losses++ ? ", " : "", HM_TEXT(name));
-        const struct hm_declared_route *route =
-            HM_FIND(rules.site.routes, rules.site.routes_count, one,
-                    hm_name_equal(&one->service, &service));
-        if (is_route && route) {
-            hm_buf_append(out, route->prefix.data, route->prefix.size);
+        struct hm_bytes prefix;
+        if (is_route &&
+            hm_site_next_dependent_prefix(&rules.site, &service, &(size_t){0}, &prefix)) {
+            hm_buf_append(out, prefix.data, prefix.size);
         }
     }
 }

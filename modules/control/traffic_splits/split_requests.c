@@ -128,7 +128,7 @@ static void describe_exclusions(const struct hm_service_availability *service, j
     json_object_set_new(out, "excluded_vhosts", excluded);
 }
 
-/* Appends a loss for each route from the site of `loss` to the service. */
+/* Appends a loss for each route or login from the site of `loss` to the service. */
 static void show_route_losses(const struct hm_module_ctx *ctx, const struct hm_name *service,
                               struct hm_loss *loss, json_t *list)
 {
@@ -137,12 +137,13 @@ static void show_route_losses(const struct hm_module_ctx *ctx, const struct hm_n
     if (!hm_declared_name_find(hm_module_records(ctx), loss->vhost, &arena, &declared)) {
         return;
     }
-    HM_EACH(declared.site.routes, declared.site.routes_count, route) {
-        if (hm_name_equal_nocase(&route->service, service) && json_array_size(list) < LOSSES_MAX) {
-            hm_show_losses(service, &(struct hm_losses){loss, 1}, list);
-            json_object_set_new(json_array_get(list, json_array_size(list) - 1), "path",
-                                hm_json_text(route->prefix));
-        }
+    struct hm_bytes prefix;
+    size_t cursor = 0;
+    while (json_array_size(list) < LOSSES_MAX &&
+           hm_site_next_dependent_prefix(&declared.site, service, &cursor, &prefix)) {
+        hm_show_losses(service, &(struct hm_losses){loss, 1}, list);
+        json_object_set_new(json_array_get(list, json_array_size(list) - 1), "path",
+                            hm_json_text(prefix));
     }
 }
 
