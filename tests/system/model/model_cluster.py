@@ -17,8 +17,9 @@ from cluster import DEADLINE_S, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hive
 from control_cluster import voters
 from generated_config import SITES, install_files
 from model_host import Host
-from model_http import Clients
-from model_names import BROKEN_PAGE, CONTROL_NODES, DNS_SERVER, FIRST_HOSTS, HOSTS, NGINX_ADDRESSES, PLAIN_HOST, WATCHED_NODES, WILDCARD, ZONE
+from model_http import Application, Clients
+from model_names import (BROKEN_PAGE, CONTROL_NODES, DNS_SERVER, FIRST_HOSTS, HOSTS, LOGIN_SERVICE, NGINX_ADDRESSES, PLAIN_HOST,
+                         WATCHED_NODES, WILDCARD, ZONE)
 from model_site_file import format_site_file, parse_site_file
 from nginx import Nginx, alive, reload
 
@@ -49,6 +50,7 @@ http {
     proxy_cache pages;
     add_header X-Cache $upstream_cache_status always;
     add_header X-Attempts $upstream_addr always;
+    add_header X-Reason $hivemind_reason always;
     add_header X-Service $hivemind_service always;
     server { listen 127.0.0.1:%(http)d default_server; location /status { hivemind_status; } location / { return 404; } }
     include %(dir)s/conf.d/*.conf;
@@ -93,10 +95,12 @@ class Proxy(Nginx):
         (self.dir / SITES).write_text(text)
 
     def send(self, request, cookie=""):
+        earlier_checks = Application.login_checks
         response = self.clients.send(request, cookie)
-        service = response.headers.get("x-service", "(other)")
+        self.counts["requests", LOGIN_SERVICE] += Application.login_checks - earlier_checks
+        service = LOGIN_SERVICE if response.has_failed_login else response.headers.get("x-service", "(other)")
         is_proxied = ":" in response.headers.get("x-attempts", "")
-        is_error = response.status >= 500 and not request.preview
+        is_error = response.has_failed_login or response.status >= 500 and not request.preview
         self.counts["requests", service] += is_proxied or is_error
         self.counts["errors", service] += is_error
         # A broken page that nginx has tried is unserved only if the last attempt found no working instance.

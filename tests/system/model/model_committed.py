@@ -5,7 +5,7 @@ The rules come from "The six rules" in sites.md, and from "Ownership and takeove
 import dataclasses
 import typing
 
-from model_names import SERVICES, matching_sites
+from model_names import LOGIN_SERVICE, SERVICES, matching_sites
 from model_rules import Declaration, Registration
 
 
@@ -34,7 +34,7 @@ class Committed:
     owners: dict = dataclasses.field(default_factory=dict)  # site: service, for the sites that nginx serves
     reserved: dict = dataclasses.field(default_factory=dict)  # site: service, for the sites that no instance announces
     lost: dict = dataclasses.field(default_factory=dict)  # service or site: its failed last host, until it is forgotten
-    deployed: set = dataclasses.field(default_factory=set)  # the services of declared sites that have had an instance
+    deployed: set = dataclasses.field(default_factory=set)  # the services of declared sites and logins that have had an instance
     undrained: dict = dataclasses.field(default_factory=dict)  # host: those of its registrations that are not drained
     departures: list = dataclasses.field(default_factory=list, compare=False)  # the latest of each name, oldest first
     last_hosts: dict = dataclasses.field(default_factory=dict)  # site: the host that last made it reserved
@@ -64,9 +64,9 @@ class Committed:
         if not source:
             return Declaration(site, owner)
         if site in source.redirects:
-            return Declaration(site, owner, source.allowlist)
+            return Declaration(site, owner, source.allowlist, options=source.options)
         routes = tuple(route._replace(target=owner) if route.target == source.service else route for route in source.routes)
-        return Declaration(site, owner, source.allowlist, routes)
+        return Declaration(site, owner, source.allowlist, routes, options=source.options)
 
     def is_restricted_enough(self, instance, site):
         """Rule 6."""
@@ -173,7 +173,7 @@ class Committed:
 
     def update_deployed(self):
         self.deployed |= {instance.service for instance in self.all_instances()} | self.lost.keys()
-        self.deployed &= {declaration.service for declaration in self.declared.values()}
+        self.deployed &= {service for site in self.declared.values() for service in (site.service, *[LOGIN_SERVICE] * site.has_login)}
 
     # ---- ownership ----
 

@@ -10,7 +10,7 @@ import threading
 import typing
 
 from cluster import DEADLINE_S
-from model_names import BROKEN_PAGE, CLIENTS
+from model_names import BROKEN_PAGE, CLIENTS, FORGED_USER, LOGINS
 from nginx import CERTIFICATE
 
 TLS_HANDSHAKE = b"\x16"
@@ -37,8 +37,17 @@ def tls_context():
     return context
 
 
+def check_login(login, user):
+    """Returns the status line of a login service."""
+    if user in LOGINS[login]:
+        return "200 OK"
+    return "403 Forbidden" if user in LOGINS["members"] else "401 Unauthorized"
+
+
 class Application:
-    """Accepts HTTP and HTTPS on one port, and describes each request in the headers of its response."""
+    """Accepts HTTP and HTTPS on one port, and describes each request in the headers of its response. Also acts as a login service."""
+
+    login_checks = 0  # of all applications
 
     def __init__(self, stack, endpoint, address):
         self.endpoint, self.address = endpoint, address
@@ -75,6 +84,7 @@ class Application:
         with connection.makefile("rb") as stream:
             while True:
                 path, headers = read_head(stream)
+                stream.read(int(headers.get("content-length", 0)))
                 if self.mode == "stopped":
                     return
                 if path == BROKEN_PAGE:
@@ -82,9 +92,15 @@ class Application:
                     connection.sendall(b"HTTP/1.1 ")  # nginx counts no failure if a reused connection closes without data
                     return
                 status = "503 Sick" if path == "/health" and self.mode == "sick" else "200 OK"
+                user = headers.get("remote-user", "")
+                if path.startswith("/login?"):
+                    Application.login_checks += 1
+                    user = headers["user-agent"]
+                    status = check_login(path.partition("?")[2], user)
                 caching = "max-age=3600" if path.endswith("/cached") else "no-store"
                 connection.sendall(f"HTTP/1.1 {status}\r\nContent-Length: 0\r\nCache-Control: {caching}\r\n"
                                    f"X-Host: {self.endpoint[0]}\r\nX-Port: {self.endpoint[1]}\r\nX-Scheme: {scheme}\r\n"
+                                   f"Remote-User: {user}\r\nX-Frame-Options: backend\r\n"
                                    f"X-Path: {path}\r\nX-Prefix: {headers.get('x-forwarded-prefix', '')}\r\n\r\n".encode())
                 if headers.get("connection") == "close":
                     return
@@ -102,6 +118,11 @@ class Response(typing.NamedTuple):
     def cookie(self):
         """NAME=VALUE, or an empty string."""
         return self.headers.get("set-cookie", "").partition(";")[0]
+
+    @property
+    def has_failed_login(self):
+        """Whether the login service has failed, so that nginx has not decided about the client."""
+        return self.headers.get("x-reason") == "login_failed"
 
     def __str__(self):
         return f"status {self.status}" + (f" from {self.endpoint}" if self.endpoint else "")
@@ -121,8 +142,10 @@ class Clients:
                 self.streams[source] = connection.makefile("rwb")
         stream = self.streams[source]
         headers = {"Host": request.domain, "Cookie": cookie, "X-Preview": request.preview,
+                   "User-Agent": request.client, "Remote-User": FORGED_USER, "Content-Length": request.body_bytes,
                    "X-Forwarded-For": ",".join(forwarded_for), "X-Forwarded-Host": request.forwarded_host}
-        lines = [f"{request.method} {request.path} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items() if value), "", ""]
+        lines = [f"{request.method} {request.path} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items() if value), "",
+                 "x" * request.body_bytes]
         stream.write("\r\n".join(lines).encode())
         stream.flush()
         status, headers = read_head(stream)

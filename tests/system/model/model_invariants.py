@@ -1,7 +1,7 @@
 """The invariants. Each check raises AssertionError with a description of the difference.
 
 1. Responses and DNS answers come from the instances that the manual permits.
-2. No client passes an allowlist, not even while the cluster settles.
+2. No client passes an allowlist or a login, not even while the cluster settles.
 3. Listings, problems, metrics and alerts agree with the model.
 4. A command that takes a site down, or that opens a path, says so. The changes that need --force are refused without it.
 5. A restarted or new nginx behaves like the nginx that kept running.
@@ -51,6 +51,9 @@ def compare_response(proxy, request, response, expectation):
     if exemptions.may_be_cached(request) and response.headers.get("x-cache") == "HIT" and expectation.uses_cache:
         return
     ensure(response.status in expectation.statuses, f"{what}: got {response}, expected {expectation.statuses}")
+    ensure(expectation.may_fail_login or not response.has_failed_login, f"{what}: the login service has failed")
+    header = "backend" if expectation.header is None and response.status == 200 else expectation.header
+    compare(f"{what}: X-Frame-Options", response.headers.get("x-frame-options"), header or None)
     if response.status == 308:
         compare(f"{what}: Location", response.headers["location"], expectation.location)
     if response.status == 200:
@@ -58,6 +61,8 @@ def compare_response(proxy, request, response, expectation):
         ensure(response.endpoint in endpoints, f"{what}: got {response}, expected one of {endpoints}")
         compare(f"{what}: the backend's request", [response.headers[name] for name in ("x-scheme", "x-path", "x-prefix")],
                 ["https" if pool.uses_https() else "http", expectation.path, expectation.prefix])
+        if expectation.user is not None:
+            compare(f"{what}: the backend's Remote-User", response.headers["remote-user"], expectation.user)
         if not request.preview and not exemptions.may_be_cached(request):
             compare(f"{what}: cookie", response.cookie.partition("=")[0] or None, pool.cookie_name())
 
@@ -72,7 +77,7 @@ def admitted_requests(run):
     pools = {}
     for _, request in run.settled_responses():
         expectation = run.expect(request)
-        if expectation.pool and 403 not in expectation.statuses and request.path in ("/", "/admin/users") and not request.preview:
+        if expectation.pool and not expectation.may_fail_login and request.path in ("/", "/admin/users") and not request.preview:
             pools.setdefault((expectation.pool.service, expectation.pool.site), request)
     return list(pools.values())
 
@@ -123,7 +128,7 @@ def check_broken_page(run):
     proxy = run.cluster.steady
     request = Request(run.step.actor, run.step.words[0], BROKEN_PAGE)
     pool = run.expect(request).pool
-    if not pool or exemptions.is_lingering(run, request.domain):
+    if not pool or run.expect(request).may_fail_login or exemptions.is_lingering(run, request.domain):
         return
     for application in run.cluster.applications.values():
         application.broken_requests = 0
@@ -172,7 +177,7 @@ def check_allowlists(run):
     """While the cluster settles, a request can succeed only by the rules of one of the states that nginx may have."""
     for (proxy, request), response in run.responses.items():
         if response.status == 200 and not exemptions.may_pass_while_settling(request):
-            ensure(run.possible_pools(request), f"nginx {proxy.name}: {request} passed an allowlist: {response}")
+            ensure(run.possible_pools(request), f"nginx {proxy.name}: {request} passed an allowlist or a login: {response}")
 
 
 def check_exclusions(run):
@@ -346,7 +351,7 @@ def check_counters(run):
 def check_counted_service(run):
     for (proxy, request), response in run.settled_responses().items():
         pool = run.expect(request).pool
-        if pool and response.status in (200, 502) and not exemptions.may_be_cached(request):
+        if pool and response.status in (200, 502) and not response.has_failed_login and not exemptions.may_be_cached(request):
             compare(f"nginx {proxy.name}: {request}: $hivemind_service", response.headers.get("x-service"), pool.service)
 
 
@@ -355,7 +360,7 @@ def check_counted_service(run):
 def check_allowlists_stay(run):
     """Compares with every earlier response since the last site command or restore, so a name can also vanish in between."""
     for (proxy, request), response in run.responses.items():
-        if response.status != 404 and request in run.denials and not exemptions.may_pass_while_settling(request):
+        if is_decided(response) and request in run.denials and not exemptions.may_pass_while_settling(request):
             was_denied, earlier = run.denials[request]
             ensure(was_denied == is_denial(response) or exemptions.may_have_other_aliases(earlier, run.router, request),
                    f"nginx {proxy.name}: {request} was {'denied' if was_denied else 'admitted'} earlier, and now gets {response}")
@@ -379,7 +384,12 @@ def check_routing_of_release_1_3(run):
 
 
 def is_denial(response):
-    return response.status in (400, 403)
+    return response.status in (400, 401, 403)
+
+
+def is_decided(response):
+    """Whether the response shows if the rules admit the client."""
+    return response.status != 404 and not response.has_failed_login
 
 
 def destination_of(response):
@@ -396,7 +406,8 @@ def decision_of(request, response):
 def changed_decisions(run):
     """Yields (request, description)."""
     for (proxy, request), response in run.responses.items():
-        if previous := run.previous_responses.get((run.cluster.steady, request)):
+        previous = run.previous_responses.get((run.cluster.steady, request))
+        if previous and not previous.has_failed_login and not response.has_failed_login:
             before, after = decision_of(request, previous), decision_of(request, response)
             if before != after and not exemptions.is_loading(run, proxy, response):
                 yield request, f"nginx {proxy.name}: {request}: {before} before the step, and now {after}"
@@ -429,7 +440,7 @@ def check_opening_is_named(run):
         return
     for (proxy, request), response in run.settled_responses().items():
         previous = run.previous_responses.get((proxy, request))
-        if previous and (previous.status, response.status) == (403, 200) and not request.forwarded_host:
+        if previous and previous.status in (401, 403) and response.status == 200 and not request.forwarded_host:
             ensure(any(site in command_output(run) for site in matching_sites(request.domain)),
                    f"{request} was denied, and now gets {response}, but the command printed: {command_output(run)}")
 

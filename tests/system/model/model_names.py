@@ -14,7 +14,8 @@ NGINX_ADDRESSES = {"steady": "127.0.0.41", "spare": "127.0.0.42"}  # steps reloa
 PORTS = (8081, 8082, 8083, 9000)
 SECOND_ADDRESS_PORT = 8083
 INTRUDER = "intruder"  # claims the sites of other services
-SERVICES = ("web", "admin", "syslog", INTRUDER)
+LOGIN_SERVICE = "sso"
+SERVICES = ("web", "admin", "syslog", LOGIN_SERVICE, INTRUDER)
 
 SHOP, BETA, WWW, PANEL = "shop.example", "beta.example", "www.example", "panel.example"
 WILDCARD, SUBDOMAIN = "*.apps.example", "one.apps.example"
@@ -28,6 +29,9 @@ PATHS = ("/", "/admin/users", *ROUTED_PATHS)
 OFFICE, GUEST, INTERNET = "127.0.0.21", "127.0.0.22", "203.0.113.9"
 # The source address of each client's connection, followed by its X-Forwarded-For header.
 CLIENTS = {"office": (OFFICE,), "guest": (GUEST,), "visitor": (OFFICE, INTERNET)}
+LOGINS = {"members": ("office", "visitor"), "operators": ("visitor",)}  # the clients that each login admits; the guest has no session
+FORGED_USER = "forged"  # every client sends this identity
+UPLOAD_BYTES = 1025
 
 
 def address_of(host, port):

@@ -3,9 +3,10 @@
 import typing
 
 from model_balancing import Pool
-from model_names import DOMAINS, GUEST, INTERNET, OFFICE, matching_sites
-from model_routing import Router, backend_path, find_route, find_service, guarding_routes, has_prefix, is_on_allowlists, route_allowlists
-from model_rules import Registration
+from model_names import DOMAINS, GUEST, INTERNET, LOGIN_SERVICE, OFFICE, matching_sites
+from model_routing import (Router, backend_path, find_entry, find_option, find_redirect, find_route, find_service, guarding_routes, has_prefix,
+                           is_on_allowlists, needed_logins, route_allowlists)
+from model_rules import NOBODY, Registration, get_option, login_of
 
 # Any two different allowlists of the test differ in one of these addresses.
 ADDRESSES = (OFFICE, GUEST, "10.0.0.1", INTERNET, "198.51.100.1")
@@ -19,9 +20,19 @@ class Way(typing.NamedTuple):
     page: str  # the path that the backend receives
     instances: frozenset  # their keys
     clients: frozenset
+    logins: frozenset
+    is_redirected: bool  # only other spellings of the path reach the page
 
     def has_same_page(self, other):
         return (self.service, self.page) == (other.service, other.page)
+
+    def includes(self, other):
+        """Whether this way admits every client of the other way."""
+        return not other.clients or other.clients <= self.clients and self.logins <= other.logins
+
+    def continues(self, old):
+        """Whether this way has led to the same page of the same instances before. `old` may be None."""
+        return old and old.has_same_page(self) and self.instances <= old.instances and self.is_redirected >= old.is_redirected
 
 
 def has_conflicting_aliases(declaration):
@@ -31,31 +42,53 @@ def has_conflicting_aliases(declaration):
     return len(aliases) > len(dict(aliases))
 
 
-def has_allowlist(declaration):
-    return declaration.allowlist or any(route.allowlist for route in declaration.routes)
+def has_alias_without_login(declaration):
+    """Such a file is invalid too."""
+    return bool(login_of(declaration)) and any(route.strip and route.target == declaration.service for route in declaration.routes
+                                               if not login_of(find_entry(declaration, route.prefix, "login")))
 
 
-def list_entries(state):
-    """Returns {(site, prefix): its instances}. The prefix of the site itself is empty, and a redirect has its target's instances."""
+def is_restricted(declaration):
+    return declaration.allowlist or declaration.has_login or any(route.allowlist for route in declaration.routes)
+
+
+def list_login_prefixes(rules):
+    return {entry.prefix for entry in rules.entries if get_option(entry, "login")}
+
+
+def omits_login(old, new):
+    """Whether a prefix of a declared site loses its login, and the file states no other `login` for that prefix."""
+    return any(login_of(entry) and entry.prefix not in list_login_prefixes(new) and login_of(entry) not in needed_logins(new, entry.prefix)
+               for entry in old.entries)
+
+
+def list_entries(state, needs_login_service):
+    """Returns {(site, prefix): its instances}. The prefix of the site itself is empty, and a redirect has its target's instances.
+    With `needs_login_service`, a path whose login has no instance has no instances itself. Otherwise the login is an entry."""
     entries = {}
     for site, service in state.committed.owners.items():
         rules = state.committed.rules_of(site)
         entries[site, ""] = Pool(state, service, state.committed.redirect_target(site) or site).instances
         entries.update({(site, route.prefix): Pool(state, find_service(rules, route.prefix), site).instances for route in rules.routes})
+        if needs_login_service and not Pool(state, LOGIN_SERVICE, site).instances:
+            entries.update({(site, entry.prefix): [] for entry in rules.entries if needed_logins(rules, entry.prefix)})
+        if not needs_login_service and rules.has_login:
+            entries[site, LOGIN_SERVICE] = Pool(state, LOGIN_SERVICE, site).instances
     return entries
 
 
-def emptied_entries(before, after):
+def emptied_entries(before, after, needs_login_service=True):
     """A declared name or a route that the change removes is no loss. An undeclared name that ends with its claim is a loss."""
-    remaining = list_entries(after)
+    remaining = {(site, prefix): instances for (site, prefix), instances in list_entries(after, needs_login_service).items()
+                 if not any(route.prefix == prefix and get_option(route, "redirect") for route in after.committed.rules_of(site).routes)}
     remaining.update({(site, ""): [] for site in before.committed.undeclared(before.committed.owners) if site not in after.committed.owners})
-    return [entry for entry, instances in list_entries(before).items() if instances and remaining.get(entry) == []]
+    return [entry for entry, instances in list_entries(before, needs_login_service).items() if instances and remaining.get(entry) == []]
 
 
 def is_announcement_refused(before, after, instance):
     """Only the replacement of a registration is refused, and only for a declared site or route."""
     is_replacement = instance.origin == "command" and instance.key in before.registrations
-    return is_replacement and any(site in after.committed.declared for site, _ in emptied_entries(before, after))
+    return is_replacement and any(site in after.committed.declared for site, _ in emptied_entries(before, after, needs_login_service=False))
 
 
 def list_ways(state):
@@ -70,10 +103,12 @@ def list_ways(state):
         for path in {*PAGES, *aliases}:
             service = find_service(rules, path)
             instances = state.instances(service) or [Registration("", service, 0)]  # a future instance
-            allowlists = [rules.allowlist, *route_allowlists(rules, path)]
+            logins = needed_logins(rules, path)
+            allowlists = [rules.allowlist, *route_allowlists(rules, path), *[NOBODY] * (len(logins) > 1)]
             ways[domain, path] = Way(service, backend_path(find_route(rules.routes, path), path),
                                      frozenset(instance.key for instance in instances if state.committed.serves(instance, site)),
-                                     frozenset(address for address in ADDRESSES if is_on_allowlists(address, allowlists)))
+                                     frozenset(address for address in ADDRESSES if is_on_allowlists(address, allowlists)),
+                                     frozenset(logins), bool(find_redirect(rules, path)))
     return ways
 
 
@@ -91,7 +126,7 @@ class Comparison:
 
     def is_side_effect(self, domain, path, way):
         """A client reaches a page of an instance for the first time, on a way for which the file cannot have stated that."""
-        if self.is_below_removed_route(domain, path):
+        if self.is_below_removed_route(domain, path) or way.is_redirected:
             return False
         old_way = self.old_ways.get((domain, path))
         for key in way.instances:
@@ -106,6 +141,23 @@ class Comparison:
             if is_new_way and not is_stated and all(self.is_restricted_by_route(*entry) for entry in others):
                 return True
         return False
+
+    def evades_login(self, domain, path, way):
+        """A way without a login is new or admits more clients, its page had a login on some way, and the file has no key for the way."""
+        old_way = self.old_ways.get((domain, path))
+        if way.logins or way.is_redirected or not way.clients or way.continues(old_way) and old_way.includes(way):
+            return False
+        if self.is_in_file(domain) and any(find_option(self.declaration, prefix, "login") for prefix in (path, way.page)):
+            return False
+        # An alias also follows the key of an original that has another prefix.
+        if self.is_in_file(domain) and way.continues(old_way) and old_way.logins and list_login_prefixes(self.declaration):
+            return False
+        return any(old.has_same_page(way) and old.logins and old.instances & way.instances for old in self.old_ways.values())
+
+    def restates_login(self, domain, path):
+        """Whether the file states the login of a path, and keeps every earlier key."""
+        old = self.before.committed.rules_of(Router(self.before).site_of(domain))
+        return find_option(self.declaration, path, "login") and list_login_prefixes(old) <= list_login_prefixes(self.declaration)
 
     def is_below_removed_route(self, domain, path):
         sites = [Router(state).site_of(domain) for state in (self.before, self.after)]
@@ -125,21 +177,24 @@ class Comparison:
         return not rules.allowlist
 
     def is_harmless(self, domain, path, way):
-        """The way opens no restricted page, or the file has changed the `allow` of a way that stays."""
+        """The way opens no restricted page, or the file has changed the `allow` or the `login` of a way that stays."""
         old_way = self.old_ways.get((domain, path))
-        if old_way and old_way.has_same_page(way) and way.instances <= old_way.instances:
-            if way.clients <= old_way.clients or self.is_in_file(domain) and way.page == path and not self.has_lost_allow(domain, path, way):
-                return True
-        return all(way.clients <= old.clients for old in self.old_ways.values() if old.has_same_page(way))
+        others = [old for old in self.old_ways.values() if old.has_same_page(way)]
+        if all(old.includes(way) for old in others) or way.continues(old_way) and old_way.includes(way):
+            return True
+        if not way.continues(old_way) or not self.is_in_file(domain) or way.page != path or self.has_lost_allow(domain, path, way):
+            return False
+        return all(old.logins <= way.logins for old in others) or self.restates_login(domain, path)
 
 
 def permitted_refusals(before, after, name, declaration):
     """Returns the permitted answers to the question whether a site command needs --force. Both answers are permitted for a
     change that opens a page, but is neither one of the manual's examples of a side effect nor stated in place."""
-    if emptied_entries(before, after) or not declaration and has_allowlist(before.committed.declared[name]):
+    old = before.committed.declared.get(name)
+    if emptied_entries(before, after) or old and (omits_login(old, declaration) if declaration else is_restricted(old)):
         return {True}
     comparison = Comparison(before, after, declaration)
     ways = [(*entry, way) for entry, way in comparison.new_ways.items()]
-    if any(comparison.is_side_effect(*way) for way in ways):
+    if any(comparison.is_side_effect(*way) or comparison.evades_login(*way) for way in ways):
         return {True}
     return {False} if all(comparison.is_harmless(*way) for way in ways) else {False, True}

@@ -1,7 +1,8 @@
 """What commands, problems, metrics and alerts report, according to doctor.md, metrics.md and alerts.md."""
 
 from model_balancing import Pool, working_instances
-from model_names import SERVICES, SUBDOMAIN, WILDCARD
+from model_names import LOGIN_SERVICE, SERVICES, SUBDOMAIN, WILDCARD
+from model_rules import Route, login_of
 
 WORKING = {"healthy", "suspect"}
 INTENDED_CAUSES = ("site_unlisted", "drained")  # a site that is unavailable for these causes raises no alert
@@ -19,9 +20,14 @@ def listed_sites(state, instance):
 
 
 def list_routes(state):
-    """Returns (site, route) for each route of a declared name to another service."""
-    return [(site.name, route) for site in set(state.committed.declared.values()) for route in site.routes
-            if route.target not in ("", site.service)]
+    """Returns (site, route) for each route of a declared name to another service. A login counts as a route, and the login of a site
+    stands for all of its paths."""
+    routes = set()
+    for site in set(state.committed.declared.values()):
+        uses = {Route(route.prefix, route.target) for route in site.routes if route.target not in ("", site.service)}
+        uses |= {Route(entry.prefix, LOGIN_SERVICE) for entry in site.entries if login_of(entry)}
+        routes |= {(site.name, route) for route in uses if not (login_of(site) and route.target == LOGIN_SERVICE and route.prefix)}
+    return sorted(routes)
 
 
 def cause_of(state, service, site=None):

@@ -2,11 +2,12 @@
 
 import dataclasses
 import ipaddress
+import posixpath
 import typing
 
 from model_balancing import Pool
-from model_names import CLIENTS, matching_sites
-from model_rules import PUBLIC
+from model_names import CLIENTS, LOGIN_SERVICE, LOGINS, matching_sites
+from model_rules import PUBLIC, get_option, login_of
 
 PRIVATE_NETWORKS = (ipaddress.ip_network("127.0.0.0/8"), ipaddress.ip_network("10.0.0.0/8"))  # those that the test uses
 
@@ -18,9 +19,10 @@ class Request(typing.NamedTuple):
     preview: str = ""
     forwarded_host: str = ""
     method: str = "GET"
+    body_bytes: int = 0
 
     def __str__(self):
-        headers = "".join(f", {name} {getattr(self, name)}" for name in ("preview", "forwarded_host") if getattr(self, name))
+        headers = "".join(f", {name} {getattr(self, name)}" for name in ("preview", "forwarded_host", "body_bytes") if getattr(self, name))
         return f"{self.domain}{self.path} (client {self.client}{headers})"
 
 
@@ -32,6 +34,9 @@ class Expectation:
     prefix: str = ""  # X-Forwarded-Prefix
     location: str = ""
     uses_cache: bool = False
+    user: typing.Optional[str] = None  # Remote-User; None if the client's header may reach the backend
+    header: typing.Optional[str] = None  # X-Frame-Options; None if no declaration states the header
+    may_fail_login: bool = False
 
     @property
     def is_denied(self):
@@ -106,6 +111,55 @@ def route_allowlists(rules, path):
     return [guard.allowlist for guard in guards]
 
 
+def find_entry(rules, path, key):
+    """Returns the longest route that matches the path and states the option, or else the site."""
+    return max((route for route in rules.routes if has_prefix(path, route.prefix) and get_option(route, key) is not None),
+               key=lambda route: len(route.prefix), default=rules)
+
+
+def find_option(rules, path, key):
+    return get_option(find_entry(rules, path, key), key)
+
+
+def find_redirect(rules, path):
+    """Returns the route that redirects a path, or None."""
+    entry, route = find_entry(rules, path, "redirect"), find_route(rules.routes, path)
+    return entry if entry.prefix and not (route and len(route.prefix) > len(entry.prefix)) else None
+
+
+def alias_logins(rules, alias, remainder):
+    """Returns the logins of the other paths to the page that a service receives after a prefix was removed."""
+    def may_reach(route, prefix):
+        """Whether the page is below what `route`, or else the site's service, receives for a prefix."""
+        page = prefix[len(route.prefix):] if route and route.strip else prefix
+        is_exempt = any(other.target == alias.target and not other.strip and get_option(other, "login") and len(other.prefix) > len(page)
+                        and has_prefix(remainder, other.prefix) for other in rules.routes)
+        return (route != alias and (route.target if route else rules.service) == alias.target
+                and has_prefix(canonical_spelling(remainder), page) and not is_exempt)
+
+    def protects(entry):
+        if any(find_entry(rules, route.prefix, "login") == entry and may_reach(route, route.prefix) for route in rules.routes):
+            return True
+        if entry is rules:
+            return alias.target == rules.service
+        return may_reach(find_route(rules.routes, entry.prefix.rpartition("/")[0]), entry.prefix)
+
+    # The login of an alias replaces the login of the site.
+    entries = rules.routes if login_of(find_entry(rules, alias.prefix, "login")) else rules.entries
+    return {login_of(entry) for entry in entries if entry != alias and protects(entry)}
+
+
+def needed_logins(rules, path):
+    """A login applies to every spelling of its prefix, unless the path literally spells a longer prefix that states `login`."""
+    literal = find_entry(rules, path, "login")
+    logins = {login_of(entry) for entry in rules.entries
+              if has_prefix(canonical_spelling(path), entry.prefix) and len(entry.prefix) >= len(literal.prefix)}
+    route = find_route(rules.routes, path)
+    if route and route.strip:
+        logins |= alias_logins(rules, route, backend_path(route, path))
+    return logins - {None}
+
+
 class Router:
     """Answers requests for one state."""
 
@@ -124,22 +178,47 @@ class Router:
         if not site:
             return Expectation({404})
         rules = self.committed.rules_of(site)
-        restrictions = route_allowlists(rules, request.path)
-        allowlists = [rules.allowlist, *restrictions]
+        expectation = self.apply_rules(request, site, rules)
+        expectation.header = find_option(rules, posixpath.normpath("/" + request.path.lstrip("/")), "header")
+        return expectation
+
+    def apply_rules(self, request, site, rules):
+        restrictions, logins = route_allowlists(rules, request.path), needed_logins(rules, request.path)
+        allowlists, foreign_logins = [rules.allowlist, *restrictions], set()
         if forwarded := self.site_of(request.forwarded_host):
             allowlists.append(self.committed.rules_of(forwarded).allowlist)
-        denial = set() if all(is_on_allowlists(address, allowlists) for address in CLIENTS[request.client]) else {403}
-        if rules.routes and "/../" in request.path:
+            foreign_logins = needed_logins(self.committed.rules_of(forwarded), request.path) - logins
+        is_allowed = all(is_on_allowlists(address, allowlists) for address in CLIENTS[request.client])
+        denial = set() if is_allowed and not foreign_logins else {403}
+        if rules.routes and "/../" in request.path or rules.has_login and request.path.startswith("//") or len(logins) > 1:
             return Expectation(denial | {400})
         if denial:
             return Expectation(denial)
         if target := self.committed.redirect_target(site):
             return Expectation({308}, location=f"http://{target}{request.path}")
+        expectation = self.serve(request, site, rules)
+        expectation.uses_cache &= not restrictions and not logins
+        if any(get_option(entry, "login") for entry in rules.entries):
+            expectation.user = request.client if logins else ""
+        return self.apply_login(request, site, *logins, expectation) if logins else expectation
+
+    def apply_login(self, request, site, login, expectation):
+        if request.client not in LOGINS[login]:
+            expectation = Expectation({403 if request.client in LOGINS["members"] else 401})
+        instances, expectation.may_fail_login = Pool(self.state, LOGIN_SERVICE, site).candidates()
+        expectation.statuses = (expectation.statuses if instances else set()) | ({502} if expectation.may_fail_login else set())
+        return expectation
+
+    def serve(self, request, site, rules):
         path = "/" + request.path.lstrip("/")
+        if request.body_bytes and find_option(rules, path, "max_body_size") == "1K":
+            return Expectation({413})
+        if redirect := find_redirect(rules, path):
+            return Expectation({308}, location=f"http://{request.domain}{get_option(redirect, 'redirect')}{path[len(redirect.prefix):]}")
         route = find_route(rules.routes, path)
         pool = Pool(self.state, find_service(rules, path), site, request.preview)
         instances, may_fail = pool.candidates()
         statuses = ({200} if instances else set()) | ({502} if may_fail else set())
         if route and route.strip:
-            return Expectation(statuses, pool, backend_path(route, path), route.prefix, uses_cache=not restrictions)
-        return Expectation(statuses, pool, path if pool.is_routed else request.path, uses_cache=not restrictions)
+            return Expectation(statuses, pool, backend_path(route, path), route.prefix, uses_cache=True)
+        return Expectation(statuses, pool, path if pool.is_routed else request.path, uses_cache=True)

@@ -2,8 +2,30 @@
 
 import typing
 
+from model_names import LOGIN_SERVICE
+
 # An allowlist is a tuple of addresses and "private".
 PUBLIC, NOBODY = (), ("none",)
+# The values of each option. A login is a name in LOGINS, and a header is the value of X-Frame-Options.
+OPTIONS = {"login": ("members", "operators", "none"), "header": ("DENY", "SAMEORIGIN", ""), "max_body_size": ("1K", "0"),
+           "timeout": ("30s",), "redirect": ("/moved",)}
+
+
+def get_option(entry, key):
+    """`entry` is a route or a declaration. Returns None if the entry omits the key."""
+    return dict(entry.options).get(key)
+
+
+def set_option(entry, key, value):
+    """Returns a copy of the entry. None removes the key."""
+    options = {**dict(entry.options), key: value}
+    return entry._replace(options=tuple(sorted(option for option in options.items() if option[1] is not None)))
+
+
+def login_of(entry):
+    """Returns None also for `login: none`."""
+    login = get_option(entry, "login")
+    return None if login == "none" else login
 
 
 class Route(typing.NamedTuple):
@@ -11,6 +33,7 @@ class Route(typing.NamedTuple):
     target: str  # empty for a route that only controls access to its prefix
     strip: bool = False
     allowlist: typing.Optional[tuple] = None  # None if the route omits `allow`
+    options: tuple = ()  # sorted pairs of a key and a value from OPTIONS
 
 
 class Declaration(typing.NamedTuple):
@@ -19,6 +42,17 @@ class Declaration(typing.NamedTuple):
     allowlist: tuple = PUBLIC
     routes: tuple = ()
     redirects: tuple = ()
+    options: tuple = ()
+
+    prefix = ""  # the site's own keys apply like those of a route for all paths
+
+    @property
+    def entries(self):
+        return self, *self.routes
+
+    @property
+    def has_login(self):
+        return any(map(login_of, self.entries))
 
     @property
     def sites(self):
@@ -26,7 +60,7 @@ class Declaration(typing.NamedTuple):
 
     @property
     def services(self):
-        return {self.service, *(route.target for route in self.routes if route.target)}
+        return {self.service, *(route.target for route in self.routes if route.target), *[LOGIN_SERVICE] * self.has_login}
 
 
 class Registration(typing.NamedTuple):

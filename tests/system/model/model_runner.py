@@ -11,10 +11,11 @@ import model_exemptions as exemptions
 import model_invariants as invariants
 from model_balancing import Pool, is_split_accepted
 from model_cluster import LiveCluster
-from model_names import CLIENTS, DOMAINS, INTRUDER, PANEL, ROUTED_PATHS, SHOP
+from model_names import CLIENTS, DOMAINS, INTRUDER, PANEL, ROUTED_PATHS, SHOP, UPLOAD_BYTES
 from model_refusals import permitted_refusals
 from model_reports import critical_problems, losses
 from model_routing import Request, Router
+from model_rules import get_option
 from model_state import State
 from model_steps import Step, apply_step, count_control_nodes
 
@@ -41,6 +42,8 @@ def list_requests(router):
         if site and not router.committed.redirect_target(site):
             paths += ["/admin/users", *(ROUTED_PATHS if router.routes(site) else ())]
             requests += [Request("office", domain, preview="v1"), Request("guest", domain, preview="v2")]
+            if any(get_option(entry, "max_body_size") for entry in router.committed.rules_of(site).entries):
+                requests += [Request("office", domain, path, body_bytes=UPLOAD_BYTES) for path in ("/", "/admin/users")]
         requests += [Request(client, domain, path) for client in CLIENTS for path in paths]
     if router.site_of(SHOP):
         requests.append(Request("visitor", SHOP, forwarded_host=PANEL))
@@ -169,7 +172,7 @@ class Run:
 
     def note_denials(self):
         self.denials.update({request: (invariants.is_denial(response), self.router)
-                             for (_, request), response in self.settled_responses().items() if response.status != 404})
+                             for (_, request), response in self.settled_responses().items() if invariants.is_decided(response)})
 
     def note_withdrawn_sites(self):
         now = time.monotonic()

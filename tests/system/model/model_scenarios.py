@@ -10,12 +10,12 @@ from hypothesis import stateful, strategies
 from hypothesis.stateful import initialize, precondition, rule
 
 from model_balancing import Pool
-from model_names import (BETA, CONSUL_HOSTS, GUEST, HOSTS, INTERNET, INTRUDER, OFFICE, PANEL, SECOND_ADDRESS_PORT, SECOND_ADDRESSES,
-                         SHOP, SUBDOMAIN, WATCHED_NODES, WILDCARD, WWW, domain_of)
+from model_names import (BETA, CONSUL_HOSTS, GUEST, HOSTS, INTERNET, INTRUDER, LOGIN_SERVICE, OFFICE, PANEL, SECOND_ADDRESS_PORT,
+                         SECOND_ADDRESSES, SHOP, SUBDOMAIN, WATCHED_NODES, WILDCARD, WWW, domain_of)
 from model_refusals import emptied_entries
 from model_reports import cause_of
-from model_routing import Request, Router
-from model_rules import NOBODY, PUBLIC, Declaration, Registration, Route
+from model_routing import Request, Router, needed_logins
+from model_rules import NOBODY, OPTIONS, PUBLIC, Declaration, Registration, Route, get_option, set_option
 from model_state import State
 from model_steps import ImpossibleStep, Step, apply_step, format_announcement, format_declaration, sites_to_take_over
 
@@ -26,7 +26,8 @@ RULES_PER_SCENARIO = 32
 # In all of these lists, a repeated value is more likely.
 SERVICE_PORTS = {"web": (8081, 8082, 8082, SECOND_ADDRESS_PORT), "admin": (9000, 9000, 8081)}
 VHOSTS = {"web": ((SHOP,), (SHOP,), (SHOP, BETA), (BETA,), (BETA,), (), (), (), (SHOP, WWW), (SUBDOMAIN,), (SHOP, SUBDOMAIN)),
-          "admin": ((PANEL,), (PANEL,), (), (), (), (PANEL, WILDCARD), (WILDCARD,), (BETA,), (SUBDOMAIN,))}
+          "admin": ((PANEL,), (PANEL,), (), (), (), (PANEL, WILDCARD), (WILDCARD,), (BETA,), (SUBDOMAIN,)),
+          LOGIN_SERVICE: ((), (), (PANEL,))}
 DECLARED_NAMES = ((SHOP, "web"), (SHOP, "web"), (PANEL, "admin"), (WILDCARD, "web"), (WILDCARD, "admin"), (BETA, "web"))
 ADMIN, HELP, ALIAS = Route("/admin", "admin"), Route("/admin/help", "web"), Route("/v1", "web", True)
 GUARD = ADMIN._replace(target="")
@@ -59,6 +60,9 @@ def situations_of(before, state, step):
                    state.committed.serves(instance, site)) for target in rules.services for instance in state.instances(target)}
         denied = tuple(router.expect(Request("guest", domain_of(site), path)).is_denied for path in ("/", "/admin"))
         found |= {("routes", denied, *((*route[:3], route.allowlist is None) for route in rules.routes)), ("rules", step.verb, source)}
+        found |= {("option", site in router.declared, bool(entry.prefix), option) for entry in rules.entries for option in entry.options}
+        logins = tuple(len(needed_logins(rules, path)) for path in ("/", "/admin", "/admin/help", "/v1/admin"))
+        found |= {("logins", logins), ("login", any(logins) and (step.verb, cause_of(state, LOGIN_SERVICE, site)))}
     return found
 
 
@@ -245,7 +249,7 @@ class Operator(stateful.RuleBasedStateMachine):
     def fail_over(self):
         """Adds a standby to a site, and takes the instances out of service that precede the standby."""
         instance = self.choose_instance("web")
-        if instance.udp:
+        if instance.service not in SERVICE_PORTS:
             return
         endpoints = [(host, port) for host in self.hosts() for port in SERVICE_PORTS[instance.service] if (host, port) != instance.endpoint]
         host, port = self.choose(endpoints)
@@ -362,6 +366,38 @@ class Operator(stateful.RuleBasedStateMachine):
 
         return tuple(route._replace(allowlist=self.choose(list_values(route))) for route in self.choose(ROUTES))
 
+    def change_option(self, site, keys):
+        """Returns the site with another value for one of these keys, in the site or in a route."""
+        key = self.choose(keys)
+        routes = site.routes if any(route.prefix == GUARD.prefix for route in site.routes) else (GUARD, *site.routes)
+        entry = self.choose((site, *routes))
+        if key == "redirect":
+            entry = self.choose([route for route in routes if not route.target] or [site])
+        value = self.choose([value for value in (*OPTIONS[key], None) if value != get_option(entry, key)])
+        if entry is site:
+            return site if key == "redirect" else set_option(site, key, value)
+        routes = (set_option(route, key, value) if route == entry else route for route in routes)
+        return site._replace(routes=tuple(route for route in routes if route != GUARD))
+
+    @precondition(has_declarations)
+    @rule()
+    def change_options(self):
+        site = self.choose(self.state.committed.declared.values())
+        for _ in range(3):
+            site = self.change_option(site, OPTIONS)
+        self.apply_site(site)
+
+    @precondition(has_declarations)
+    @rule()
+    def change_login(self):
+        self.apply_site(self.change_option(self.choose(self.state.committed.declared.values()), ["login"]))
+
+    def apply_site(self, site):
+        """The login service usually exists before a login does."""
+        if site.has_login and not self.state.instances(LOGIN_SERVICE) and self.choose((True, True, True, False)):
+            self.announce(Registration(self.choose(self.hosts()), LOGIN_SERVICE, self.choose((8082, 9000)), check=self.choose(CHECKS)))
+        self.add(format_declaration(site))
+
     @precondition(lambda machine: machine.declares_sites)
     @rule()
     def declare_site(self):
@@ -371,7 +407,7 @@ class Operator(stateful.RuleBasedStateMachine):
             site = site._replace(routes=self.choose_routes())
         if name == SHOP:
             site = site._replace(redirects=self.choose(((), (WWW,))))
-        self.add(format_declaration(site))
+        self.apply_site(self.change_option(site, ["login"]) if self.choose((False, False, True)) else site)
 
     @precondition(has_declarations)
     @rule()
@@ -384,7 +420,7 @@ class Operator(stateful.RuleBasedStateMachine):
                    {"service": self.choose(SERVICE_PORTS)}]
         if site.name == SHOP:
             changes.append({"redirects": () if site.redirects else (WWW,)})
-        self.add(format_declaration(site._replace(**self.choose(changes))))
+        self.apply_site(site._replace(**self.choose(changes)))
 
     @precondition(lambda machine: machine.declares_sites and has_instances(machine))
     @rule()

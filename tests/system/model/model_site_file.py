@@ -2,7 +2,8 @@
 
 import json
 
-from model_rules import NOBODY, PUBLIC, Declaration, Route
+from model_names import LOGIN_SERVICE
+from model_rules import NOBODY, OPTIONS, PUBLIC, Declaration, Route
 
 
 def format_allowlist(allowlist):
@@ -14,26 +15,44 @@ def parse_allowlist(value):
     return tuple(network.removesuffix("/32") for network in networks if network != "any")
 
 
+def format_options(entry):
+    keys = dict(entry.options)
+    if keys.get("login", "none") != "none":
+        keys["login"] = {"service": LOGIN_SERVICE, "path": f"/login?{keys['login']}"}
+    if "header" in keys:
+        keys["response_headers"] = {"X-Frame-Options": keys.pop("header")}
+    return keys
+
+
+def parse_options(entry):
+    keys = {key: entry[key] for key in OPTIONS if key in entry}
+    if keys.get("login", "none") != "none":
+        keys["login"] = keys["login"]["path"].partition("?")[2]
+    if "response_headers" in entry:
+        keys["header"] = entry["response_headers"]["X-Frame-Options"]
+    return tuple(sorted(keys.items()))
+
+
 def format_route(route):
     target = {"service": route.target, "strip": route.strip} if route.target else {}
     allow = {} if route.allowlist is None else {"allow": format_allowlist(route.allowlist)}
-    return {"prefix": route.prefix, **target, **allow}
+    return {"prefix": route.prefix, **target, **allow, **format_options(route)}
 
 
 def parse_route(route):
     allowlist = parse_allowlist(route["allow"]) if "allow" in route else None
-    return Route(route["prefix"], route.get("service", ""), route.get("strip", False), allowlist)
+    return Route(route["prefix"], route.get("service", ""), route.get("strip", False), allowlist, parse_options(route))
 
 
 def parse_site_file(text):
     return [Declaration(site["name"], site["service"], parse_allowlist(site["allow"]), tuple(map(parse_route, site.get("routes", ()))),
-                        tuple(site.get("redirects", ())))
+                        tuple(site.get("redirects", ())), parse_options(site))
             for site in json.loads(text)["sites"]]
 
 
 def format_site_file(declarations):
     return json.dumps({"sites": [{"name": site.name, "service": site.service, "allow": format_allowlist(site.allowlist),
-                                  "routes": list(map(format_route, site.routes)), "redirects": site.redirects}
+                                  "routes": list(map(format_route, site.routes)), "redirects": site.redirects, **format_options(site)}
                                  for site in declarations]})
 
 

@@ -10,7 +10,8 @@
     HOST: consul-register SERVICE PORT --check CHECK [--tag TAG]..
     c1: hivemind split|forget ARGUMENT..
     c1: hivemind announce SERVICE 0 --vhost SITE --take-over
-    c1: site-apply SITE SERVICE [--allow NETWORK].. [--redirect NAME].. [--route PREFIX=[SERVICE][,strip][,any|NETWORK..]]..
+    c1: site-apply SITE SERVICE [--allow NETWORK].. [--redirect NAME].. [--option KEY=VALUE]..
+                   [--route PREFIX=[SERVICE][,strip][,any|NETWORK..][,KEY=VALUE]..]..     model_rules.py lists the options
     c1: site-delete SITE                            both site steps repeat a refused command with --force
     c1: site-reapply                                applies the output of `site export`
     c1: backup|restore
@@ -28,7 +29,7 @@ import shlex
 import model_exemptions as exemptions
 from model_balancing import is_split_accepted
 from model_names import CONSUL_HOSTS, INTRUDER
-from model_refusals import has_conflicting_aliases, is_announcement_refused
+from model_refusals import has_alias_without_login, has_conflicting_aliases, is_announcement_refused
 from model_rules import PUBLIC, Declaration, Registration, Route
 
 # The options of `announce` that affect neither routing nor access.
@@ -40,7 +41,7 @@ ANNOUNCE_OPTIONS = {
     "--wait-healthy": FLAG, "--check": {"default": ""}, "--address": {"default": ""}, "--ttl": {"default": ""},
     "--weight": {"type": int, "default": 1}, "--sticky": {"nargs": "?", "const": ""}, "--format": {},
 }
-OTHER_OPTIONS = {"--clear": FLAG, "--allow": REPEATED, "--redirect": REPEATED, "--route": REPEATED}
+OTHER_OPTIONS = {"--clear": FLAG, "--allow": REPEATED, "--redirect": REPEATED, "--route": REPEATED, "--option": REPEATED}
 
 
 def create_parser():
@@ -58,16 +59,20 @@ class ImpossibleStep(Exception):
     """The step's precondition does not hold. The state is unchanged."""
 
 
+def parse_options(items):
+    return tuple(sorted(tuple(item.split("=")) for item in items if "=" in item))
+
+
 def parse_route(text):
     prefix, _, value = text.partition("=")
     target, *items = value.split(",")
-    networks = tuple(item for item in items if item != "strip")
-    return Route(prefix, target, "strip" in items, {(): None, ("any",): PUBLIC}.get(networks, networks))
+    networks = tuple(item for item in items if item != "strip" and "=" not in item)
+    return Route(prefix, target, "strip" in items, {(): None, ("any",): PUBLIC}.get(networks, networks), parse_options(items))
 
 
 def format_route(route):
     networks = {None: (), PUBLIC: ("any",)}.get(route.allowlist, route.allowlist)
-    return ",".join([f"{route.prefix}={route.target}", *["strip"] * route.strip, *networks])
+    return ",".join([f"{route.prefix}={route.target}", *["strip"] * route.strip, *networks, *map("=".join, route.options)])
 
 
 class Step:
@@ -92,7 +97,8 @@ class Step:
         if self.verb == "site-delete":
             return None
         options = self.options
-        return Declaration(*self.words, tuple(options.allow), tuple(map(parse_route, options.route)), tuple(options.redirect))
+        return Declaration(*self.words, tuple(options.allow), tuple(map(parse_route, options.route)), tuple(options.redirect),
+                           parse_options(options.option))
 
     def shares(self):
         return {tag: int(share) for tag, share in (word.split("=") for word in self.words[1:])}
@@ -126,7 +132,8 @@ def format_announcement(instance, *flags):
 
 
 def format_declaration(site):
-    values = {"--allow": site.allowlist, "--route": map(format_route, site.routes), "--redirect": site.redirects}
+    values = {"--allow": site.allowlist, "--route": map(format_route, site.routes), "--redirect": site.redirects,
+              "--option": map("=".join, site.options)}
     options = [word for option, items in values.items() for item in items for word in (option, item)]
     return f"c1: site-apply {shlex.join([site.name, site.service, *options])}"
 
@@ -211,7 +218,7 @@ def apply_site_step(state, step):
     committed = copy.deepcopy(state.committed)
     if declaration:
         require(all(committed.declared.get(site, declaration).name == name for site in declaration.sites), "another site has the name")
-        step.is_refused = has_conflicting_aliases(declaration)
+        step.is_refused = has_conflicting_aliases(declaration) or has_alias_without_login(declaration)
     else:
         require(name in committed.declared and not committed.redirect_target(name), "the name is no declared site")
     if not step.is_refused:
