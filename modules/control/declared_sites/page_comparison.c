@@ -1,5 +1,7 @@
 #include "modules/control/declared_sites/page_comparison.h"
 
+#include "core/service/site_settings.h"
+
 /* The pages of one group of instances. */
 struct pages {
     struct hm_compared_sites *sites;
@@ -224,6 +226,29 @@ static bool may_restrict_page(const struct pages *pages, const struct path_chang
            !hm_compared_sites_includes(pages->sites, &change->after, &change->before);
 }
 
+/* Returns the size of the longest prefix of a route that matches `path`, or 0. */
+static size_t measure_prefix(const struct hm_site_declaration *site, struct hm_bytes path)
+{
+    size_t size = 0;
+    HM_EACH(site->routes, site->routes_count, route) {
+        if (hm_path_has_prefix(path, route->prefix)) {
+            size = hm_max(size, route->prefix.size);
+        }
+    }
+    return size;
+}
+
+/* Below its prefix, a removed route accounts only for the pages that the route has led to. */
+static bool is_removed_route(const struct path_change *change)
+{
+    const struct hm_name_rules *before = change->before.rules, *after = change->after.rules;
+    struct hm_bytes path = change->after.path.path;
+    size_t old_size = measure_prefix(&before->site, path);
+    return hm_bytes_equal(before->source, after->source) &&
+           old_size > measure_prefix(&after->site, path) &&
+           (old_size == path.size || change->keeps_page);
+}
+
 /* Returns true if the allowlist of the path is no side effect of the change. */
 static bool is_allow_intended(const struct pages *pages, const struct path_change *change)
 {
@@ -237,9 +262,7 @@ static bool is_allow_intended(const struct pages *pages, const struct path_chang
     }
     const struct hm_declared_route *route = hm_site_route_at(&after->site, path);
     bool is_stated_by_wildcard = route && !route->omits_allow;
-    bool is_removed_route = !route && hm_site_route_at(&before->site, path) &&
-                            hm_bytes_equal(before->source, after->source);
-    if (is_stated_by_wildcard || is_removed_route) {
+    if (is_stated_by_wildcard || is_removed_route(change)) {
         return true;
     }
     /* A path follows the stated allowlists above it, and an alias follows its original. */

@@ -99,7 +99,7 @@ def list_ways(state):
         if not site or state.committed.redirect_target(site):
             continue
         rules = state.committed.rules_of(site)
-        aliases = {route.prefix + page for route in rules.routes if route.strip for page in PAGES if not has_prefix(page, route.prefix)}
+        aliases = {route.prefix + page for route in rules.routes if route.strip for page in PAGES}
         for path in {*PAGES, *aliases}:
             service = find_service(rules, path)
             instances = state.instances(service) or [Registration("", service, 0)]  # a future instance
@@ -110,6 +110,12 @@ def list_ways(state):
                                      frozenset(address for address in ADDRESSES if is_on_allowlists(address, allowlists)),
                                      frozenset(logins), bool(find_redirect(rules, path)))
     return ways
+
+
+def repeats_prefix(path, way):
+    """A path such as /v1/v1/page reaches a page that its own route hides. The manual does not say whether that page is restricted."""
+    prefix = path.removesuffix(way.page)
+    return bool(prefix) and has_prefix(way.page, prefix)
 
 
 class Comparison:
@@ -126,7 +132,7 @@ class Comparison:
 
     def is_side_effect(self, domain, path, way):
         """A client reaches a page of an instance for the first time, on a way for which the file cannot have stated that."""
-        if self.is_below_removed_route(domain, path) or way.is_redirected:
+        if self.is_below_removed_route(domain, path) or way.is_redirected or repeats_prefix(path, way):
             return False
         old_way = self.old_ways.get((domain, path))
         for key in way.instances:
@@ -138,7 +144,8 @@ class Comparison:
             is_new_way = old_way not in others.values()
             is_stated = any(route.allowlist is not None and (has_prefix(path, route.prefix) or has_prefix(way.page, route.prefix))
                             for route in self.declaration.routes)
-            if is_new_way and not is_stated and all(self.is_restricted_by_route(*entry) for entry in others):
+            is_special = all(self.is_restricted_by_route(*entry) for entry in others) and not self.is_like_root(others, key)
+            if is_new_way and is_special and not is_stated:
                 return True
         return False
 
@@ -171,6 +178,11 @@ class Comparison:
         omitting = {route.prefix for route in self.declaration.routes if route.allowlist is None}
         return site and any(route.prefix in omitting and not is_on_allowlists(client, [route.allowlist])
                             for route in guarding_routes(self.before.committed.rules_of(site), path) for client in way.clients)
+
+    def is_like_root(self, ways, key):
+        """Whether these earlier ways to a page equal those to the root of the instance, for which every site states `allow`."""
+        roots = {(domain, old.clients) for (domain, _), old in self.old_ways.items() if old.page == PAGES[0] and key in old.instances}
+        return roots == {(domain, old.clients) for (domain, _), old in ways.items()}
 
     def is_restricted_by_route(self, domain, path):
         rules = self.before.committed.rules_of(Router(self.before).site_of(domain))
