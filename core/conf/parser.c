@@ -277,13 +277,42 @@ static const char *copy_name(struct hm_conf *conf, const char *text)
     return hm_arena_text(&conf->arena, text, strlen(text));
 }
 
+/* Returns a row for the plugin with this name, and sets `file`. Returns NULL if the key is not the
+ * name of a plugin. */
+static const struct hm_conf_key *find_plugin(struct hm_conf *conf, const struct hm_conf_node *map,
+                                             const char *name, const char **file)
+{
+    if (!hm_conf_has_plugin_keys(conf, map->schema) || hm_conf_row(map->schema, name) ||
+        !hm_conf_name_fits(HM_CONF_SERVICE, name)) {
+        return NULL;
+    }
+    struct hm_conf_plugin plugin = {0};
+    struct hm_conf_key *key = NULL;
+    if (conf->plugin_keys->find(conf->plugin_keys->context, name, &plugin)) {
+        key = hm_arena_alloc(&conf->arena, 1, sizeof *key);
+        *key = (struct hm_conf_key){.name = copy_name(conf, name),
+                                    .type = HM_CONF_MAP,
+                                    .child = plugin.schema,
+                                    .one_of = map->schema->keys[map->schema->count - 1].one_of,
+                                    .is_code_file = plugin.is_untrusted};
+        *file = copy_name(conf, hm_buf_text(&plugin.file));
+    }
+    hm_buf_fini(&plugin.file);
+    return key;
+}
+
 static void read_entry(struct reader *reader, struct hm_conf_node *map)
 {
     struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
     struct hm_conf_node *node = NULL;
+    const char *plugin_file = NULL;
     if (hm_conf_events_at(&reader->events, YAML_SCALAR_EVENT)) {
         const char *text = hm_conf_events_text(&reader->events);
-        const struct hm_conf_key *key = text ? find_entry(reader, map, text) : NULL;
+        const struct hm_conf_key *key =
+            text ? find_plugin(reader->conf, map, text, &plugin_file) : NULL;
+        if (text && !key) {
+            key = find_entry(reader, map, text);
+        }
         if (key) {
             const char *name =
                 map->shape == HM_CONF_ONE ? key->name : copy_name(reader->conf, text);
@@ -295,7 +324,10 @@ static void read_entry(struct reader *reader, struct hm_conf_node *map)
         hm_conf_events_skip(&reader->events);
     }
     hm_conf_events_advance(&reader->events);
-    if (!node) {
+    if (node && plugin_file) {
+        node->text = plugin_file;
+    }
+    if (!node || (plugin_file && !node->schema)) {
         hm_conf_events_skip(&reader->events);
     } else if (reader->events.has_ended) {
         node->broken = true; /* the value of this key could not be read */
@@ -354,6 +386,11 @@ struct hm_conf *hm_conf_new(const struct hm_conf_schema *schema, enum hm_conf_mo
 void hm_conf_allow_aliases(struct hm_conf *conf)
 {
     conf->allows_aliases = true;
+}
+
+void hm_conf_accept_plugin_keys(struct hm_conf *conf, const struct hm_conf_plugin_keys *keys)
+{
+    conf->plugin_keys = keys;
 }
 
 static void read_file(struct reader *reader)

@@ -99,36 +99,39 @@ static void report_missing(const struct hm_conf_node *map, const struct hm_conf_
                   map->key ? map->key->name : "", key->help);
 }
 
+static bool is_in_group(const struct hm_conf_key *key, const struct hm_conf_key *first)
+{
+    return key->one_of && strcmp(key->one_of, first->one_of) == 0;
+}
+
 /* Checks a group of keys that exclude each other: at most one, and exactly one if required. Errors
  * are reported once, at the group's first row. */
 static void check_group(const struct hm_conf_node *map, size_t first_row,
                         struct hm_conf_errors *errors)
 {
     const struct hm_conf_key *first = &map->schema->keys[first_row];
-    if (HM_FIND(map->schema->keys, first_row, key,
-                key->one_of && strcmp(key->one_of, first->one_of) == 0)) {
+    if (HM_FIND(map->schema->keys, first_row, key, is_in_group(key, first))) {
         return;
     }
-    HM_LOCAL(hm_buf, names);
     const struct hm_conf_node *set = NULL;
-    for (size_t i = first_row; i < map->schema->count; i++) {
-        const struct hm_conf_key *key = &map->schema->keys[i];
-        if (!key->one_of || strcmp(key->one_of, first->one_of) != 0) {
+    for (const struct hm_conf_node *node = map->first; node; node = node->next) {
+        if (!is_in_group(node->key, first)) {
             continue;
         }
-        hm_buf_printf(&names, "%s%s", names.size ? " or " : "", key->name);
-        const struct hm_conf_node *node = hm_conf_child(map, key->name);
-        if (node && set) {
-            bool later = hm_conf_origin_compare(&node->origin, &set->origin) > 0;
-            hm_conf_error(errors, later ? &node->origin : &set->origin,
+        if (set) {
+            hm_conf_error(errors, &node->origin,
                           "'%s' and '%s' are mutually exclusive: set only one of them", set->name,
                           node->name);
         }
-        if (node) {
-            set = node;
-        }
+        set = node;
     }
     if (!set && first->required) {
+        HM_LOCAL(hm_buf, names);
+        HM_EACH(map->schema->keys, map->schema->count, key) {
+            if (is_in_group(key, first)) {
+                hm_buf_printf(&names, "%s%s", names.size ? " or " : "", key->name);
+            }
+        }
         report_missing(map, first, hm_buf_text(&names), errors);
     }
 }

@@ -62,6 +62,9 @@ const char *hm_conf_suggest_key(const struct hm_conf *conf, const struct hm_conf
         for (size_t i = 0; i < schema->count; i++) {
             hm_buf_printf(text, "%s%s", i ? ", " : "", schema->keys[i].name);
         }
+        if (hm_conf_has_plugin_keys(conf, schema)) {
+            hm_buf_append_text(text, ". To load a custom plugin, set `modules: [DIRECTORY]`");
+        }
     }
     return NULL;
 }

@@ -23,10 +23,12 @@ static const struct hm_conf_key keys[] = {
 #include "dns_processor/plugin_rows.def"
     {"plugin", HM_CONF_MAP, .child = &hm_dns_filter_loader_schema, .one_of = "filter",
      .required = true, .live = true,
-     .help = "a filter or backend that is loaded from a shared object"},
+     .help = "a custom filter or backend that is specified by its file, instead of by its own key"},
 };
 const struct hm_conf_schema hm_dns_filters_schema = {
-    keys, HM_COUNT(keys), "A filter, which processes queries and their responses."};
+    keys, HM_COUNT(keys),
+    "A filter, which processes queries and their responses. The key of a custom filter "
+    "`NAME.so` is `NAME`."};
 
 /* Finds the filter and the settings of a list item. Returns NULL and adds to `errors` on
  * failure. */
@@ -35,17 +37,17 @@ static const struct hm_dns_filter *find_filter(const struct hm_conf_node *item,
                                                const struct hm_conf_node **settings,
                                                struct hm_conf_errors *errors)
 {
+    *settings = item->first; /* an item has one key, which precedes the defaults */
     for (size_t i = 0; builtin[i]; i++) {
-        if (hm_conf_is_set(item, builtin[i]->name)) {
-            *settings = hm_conf_get(item, builtin[i]->name);
+        if (strcmp((*settings)->name, builtin[i]->name) == 0) {
             return builtin[i];
         }
     }
-    const struct hm_dns_filter *filter = NULL;
-    if (hm_conf_is_set(item, "plugin")) {
-        filter = hm_dns_filter_loader_load(hm_conf_get(item, "plugin"), outside, errors);
-        *settings = filter ? hm_dns_filter_loader_settings(*outside) : NULL;
+    if (!hm_conf_is_set(item, "plugin")) {
+        return hm_dns_filter_loader_load_named(*settings, outside, errors);
     }
+    const struct hm_dns_filter *filter = hm_dns_filter_loader_load(*settings, outside, errors);
+    *settings = filter ? hm_dns_filter_loader_settings(*outside) : NULL;
     return filter;
 }
 
@@ -123,7 +125,7 @@ struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsig
         if (instance->filter->init) {
             struct hm_conf_errors findings = {0};
             instance->filter->init(instance->state, settings, &environment,
-                                   instance->loader ? &findings : errors);
+                                   hm_conf_is_set(item, "plugin") ? &findings : errors);
             hm_dns_filter_loader_report(instance->loader, &findings, errors);
         }
         hm_wipe(environment.secret, sizeof environment.secret);

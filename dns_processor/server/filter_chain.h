@@ -12,7 +12,7 @@ extern const struct hm_conf_schema hm_dns_filters_schema;
 struct hm_dns_filter_instance {
     const struct hm_dns_filter *filter;
     void *state;
-    /* Settings of a third-party filter; NULL for a built-in filter. */
+    /* A third-party filter; NULL for a built-in filter. */
     struct hm_dns_filter_loader *loader;
     /* For a backend: the reason for its latest invalid response, as static text. Threads that
      * answer store the reason, and hm_dns_filters_tick logs it and resets it to NULL. */

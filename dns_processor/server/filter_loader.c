@@ -20,7 +20,7 @@ const struct hm_conf_schema hm_dns_filter_loader_schema = {
 struct hm_dns_filter_loader {
     /* A copy of the exported struct. Hooks that a filter of an older release lacks are NULL. */
     struct hm_dns_filter filter;
-    struct hm_conf *settings;
+    struct hm_conf *settings; /* NULL unless the item has the key `plugin` */
     /* Struct hm_conf_origin for each line of the settings: its position in the configuration. */
     struct hm_buf origins;
     struct hm_conf_origin at;
@@ -96,6 +96,25 @@ static void put_settings(const struct hm_conf_node *table, struct hm_buf *text,
     }
 }
 
+static struct hm_dns_filter_loader *create_loader(const struct hm_dns_filter *filter)
+{
+    struct hm_dns_filter_loader *outside = hm_alloc(1, sizeof *outside);
+    memcpy(&outside->filter, filter, hm_min(filter->abi & 0xffff, sizeof *filter));
+    return outside;
+}
+
+const struct hm_dns_filter *hm_dns_filter_loader_load_named(const struct hm_conf_node *settings,
+                                                            struct hm_dns_filter_loader **out,
+                                                            struct hm_conf_errors *errors)
+{
+    const struct hm_dns_filter *filter = open_filter(settings->text, &settings->origin, errors);
+    if (!filter) {
+        return NULL;
+    }
+    *out = create_loader(filter);
+    return &(*out)->filter;
+}
+
 const struct hm_dns_filter *hm_dns_filter_loader_load(const struct hm_conf_node *map,
                                                       struct hm_dns_filter_loader **out,
                                                       struct hm_conf_errors *errors)
@@ -112,7 +131,7 @@ const struct hm_dns_filter *hm_dns_filter_loader_load(const struct hm_conf_node 
     }
     HM_LOCAL(hm_buf, text);
     struct hm_conf_errors findings = {0};
-    struct hm_dns_filter_loader *outside = hm_alloc(1, sizeof *outside);
+    struct hm_dns_filter_loader *outside = create_loader(filter);
     outside->settings = hm_conf_new(filter->schema ? filter->schema : &none, HM_CONF_STRICT);
     outside->at = map->origin;
     put_settings(hm_conf_get(map, "settings"), &text, &outside->origins);
@@ -123,7 +142,6 @@ const struct hm_dns_filter *hm_dns_filter_loader_load(const struct hm_conf_node 
         hm_dns_filter_loader_free(outside);
         return NULL;
     }
-    memcpy(&outside->filter, filter, hm_min(filter->abi & 0xffff, sizeof *filter));
     *out = outside;
     return &outside->filter;
 }

@@ -1,5 +1,5 @@
-/* Loads third-party filters from shared objects (`plugin: {file: .., settings: ..}`), and
- * validates their settings against the schema that each filter provides. */
+/* Loads third-party filters from shared objects. For the key `plugin`, also validates the settings
+ * against the filter's schema. */
 #pragma once
 
 #include "core/conf/error_list.h"
@@ -7,8 +7,13 @@
 
 extern const struct hm_conf_schema hm_dns_filter_loader_schema;
 
-/* The parsed settings of a third-party filter. */
+/* A loaded third-party filter. */
 struct hm_dns_filter_loader;
+
+/* Like hm_dns_filter_loader_load, for a key that is the filter's name (core/conf/plugin_keys.h). */
+const struct hm_dns_filter *hm_dns_filter_loader_load_named(const struct hm_conf_node *settings,
+                                                            struct hm_dns_filter_loader **out,
+                                                            struct hm_conf_errors *errors);
 
 /* Loads the filter described by `file` or `name`, and `settings`. Returns NULL and adds to `errors`
  * if the filter cannot be loaded, is incompatible or has invalid settings. The caller frees `out`

@@ -4,11 +4,10 @@
  *    cc -shared -fPIC $(pkg-config --cflags hivemind) dns_blocklist.c \
  *        -o /opt/hm/blocklist.so
  *
+ *    modules: [/opt/hm]
  *    dns:
  *      filters:
- *        - plugin:
- *            file: /opt/hm/blocklist.so
- *            settings: {names: [ads.example, tracker.example], address: 10.0.0.9} */
+ *        - blocklist: {names: [ads.example, tracker.example], address: 10.0.0.9} */
 #include <hivemind/dns.h>
 
 #include <arpa/nameser.h>

@@ -22,6 +22,7 @@ struct source {
 struct sources {
     struct source *items;
     size_t count;
+    struct hm_conf_plugin_keys plugin_keys;
 };
 
 static enum hm_status cannot_read(const char *name, int why, struct hm_buf *error)
@@ -92,6 +93,7 @@ static struct hm_conf *parse_sources(const struct sources *sources,
                                      struct hm_conf_errors *errors)
 {
     struct hm_conf *conf = hm_conf_new(schema, mode);
+    hm_conf_accept_plugin_keys(conf, &sources->plugin_keys);
     for (size_t i = 0; i < sources->count; i++) {
         hm_conf_add(conf, sources->items[i].name, hm_buf_view(&sources->items[i].text), errors);
     }
@@ -218,24 +220,50 @@ static void report_bad_path(const struct hm_conf_node *path, int why, struct hm_
                   why == EACCES ? "give this user read access" : "create it, or remove the entry");
 }
 
-static void load_modules(struct hm_settings *settings, struct hm_loader *loader,
+/* The search paths of the plugins. */
+struct loaders {
+    struct hm_loader *trusted;
+    struct hm_loader *ignored; /* the paths in `modules`, with `ignores_configured_paths` */
+};
+
+static void load_modules(struct hm_settings *settings, const struct loaders *loaders,
                          const struct hm_conf_node *peeked, struct hm_conf_errors *errors)
 {
-    HM_LOCAL(hm_loader, ignored);
+    struct hm_loader *loader = loaders->trusted;
     for (const struct hm_conf_node *path = hm_conf_first(peeked, "modules"); path;
          path = path->next) {
         if (access(path->text, R_OK) != 0) {
             report_bad_path(path, errno, errors);
         } else {
-            hm_loader_add_path(loader->ignores_configured_paths ? &ignored : loader, path->text);
+            hm_loader_add_path(loader->ignores_configured_paths ? loaders->ignored : loader,
+                               path->text);
         }
     }
-    HM_AUTO(hm_module_names_fini) struct hm_module_names untrusted = hm_loader_names(&ignored);
+    HM_AUTO(hm_module_names_fini)
+    struct hm_module_names untrusted = hm_loader_names(loaders->ignored);
     hm_loader_add_defaults(loader);
     load_named(settings, loader, hm_conf_first(peeked, "middlewares"), "middleware",
                HM_MODULE_MIDDLEWARE, &untrusted, errors);
     load_named(settings, loader, hm_conf_first(peeked, "roles"), "role", HM_MODULE_ROLE, &untrusted,
                errors);
+}
+
+static bool find_dns_filter(void *context, const char *name, struct hm_conf_plugin *out)
+{
+    const struct loaders *loaders = context;
+    out->is_untrusted = !hm_loader_is_installed(loaders->trusted, name);
+    return hm_loader_find_dns_filter(out->is_untrusted ? loaders->ignored : loaders->trusted, name,
+                                     out);
+}
+
+/* Returns the schema of an item of `dns.filters`, or NULL without role dns. */
+static const struct hm_conf_schema *find_filters_schema(const struct hm_settings *settings)
+{
+    const struct hm_module *const *dns = HM_FIND(settings->modules, settings->module_count, one,
+                                                 strcmp((*one)->name, HM_ROLE_DNS) == 0);
+    const struct hm_conf_key *filters =
+        dns && (*dns)->schema ? hm_conf_row((*dns)->schema, "filters") : NULL;
+    return filters ? filters->child : NULL;
 }
 
 /* ---- schema and tree ---- */
@@ -385,13 +413,17 @@ enum hm_status hm_settings_read_with_errors(const char *file, struct hm_loader *
     struct hm_settings settings = {0};
     HM_LOCAL(hm_conf_errors, peek_errors);
     HM_LOCAL(hm_conf_errors, reported);
+    HM_LOCAL(hm_loader, ignored);
+    struct loaders loaders = {.trusted = loader, .ignored = &ignored};
     enum hm_status status = read_sources(&sources, file, error);
     if (status == HM_OK) {
         /* The errors are dropped, because the second pass finds them again. */
         struct hm_conf *peeked =
             parse_sources(&sources, &hm_conf_root_schema, HM_CONF_PEEK, &peek_errors);
-        load_modules(&settings, loader, hm_conf_root(peeked), errors);
+        load_modules(&settings, &loaders, hm_conf_root(peeked), errors);
         hm_conf_free(peeked);
+        sources.plugin_keys =
+            (struct hm_conf_plugin_keys){find_filters_schema(&settings), find_dns_filter, &loaders};
         size_t module_errors = errors->count;
         enum hm_conf_mode mode = settings.unloaded.size ? HM_CONF_PARTIAL : HM_CONF_STRICT;
         struct hm_conf *conf =

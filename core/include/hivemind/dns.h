@@ -9,10 +9,10 @@
  *
  *     const struct hm_dns_filter hm_dns_filter = { .abi = HM_DNS_FILTER_ABI, .name = "...", ... };
  *
- * The configuration names its file and its settings:
+ * The file NAME.so is in a module directory. NAME is then a key, whose value has the `schema`:
  *
  *     filters:
- *       - plugin: {file: /opt/hm/blocklist.so, settings: {names: [ads.example]}}
+ *       - blocklist: {names: [ads.example]}
  *
  * The hooks `query`, `lookup`, `answer` and `sent` are called for every packet, by several threads
  * at once. They must not lock, allocate memory or wait. Types, classes and response codes are the
@@ -41,7 +41,7 @@ enum hm_dns_filter_action {
     HM_DNS_REPLY, /* from `query`: answer with `rcode` and `record`, without a look-up; the `query`
                    * hooks of the following filters are not called */
     HM_DNS_TRUNCATE, /* from `answer`: send an empty, truncated answer, so that the client repeats
-                      * the query over TCP */
+                      * the query over TCP; do not return it if `tcp` is set */
     HM_DNS_DROP,     /* send no answer */
 };
 
@@ -78,8 +78,8 @@ struct hm_dns_exchange {
     /* The client is a secondary: the zone's setting `transfer` permits it to transfer the zone, and
      * it asks for the zone or its SOA record. */
     bool secondary;
-    /* query: a filter may write a replacement name here, in wire form and lower case. If that
-     * name exists, its records are returned under the name that the client queried. */
+    /* query: a filter may write a replacement name here, in wire form and lower case. If a zone
+     * has that name, its records are returned under the name that the client queried. */
     uint8_t rewritten_name[HM_DNS_WIRE_NAME_MAX];
 };
 
@@ -167,8 +167,8 @@ struct hm_dns_filter_environment {
 
 /* A filter. Hooks that it does not need are NULL. */
 struct hm_dns_filter {
-    uint32_t abi; /* must be HM_DNS_FILTER_ABI */
-    const char *name;
+    uint32_t abi;     /* must be HM_DNS_FILTER_ABI */
+    const char *name; /* required; for log messages, and for the derivation of `secret` */
     const struct hm_conf_schema *schema; /* schema of its settings */
     size_t state_size;                   /* size of `state` in bytes; it is zeroed before `init` */
     /* Reads the settings into `state`, and reports each error with hm_conf_error. Must have no
@@ -184,7 +184,8 @@ struct hm_dns_filter {
      * filter has dropped the answer, which is then final. */
     enum hm_dns_filter_action (*answer)(void *state, struct hm_dns_exchange *exchange);
     /* Called several times per second in the node's thread, for work such as logging. It must
-     * return quickly. The first call precedes the first query. */
+     * return quickly. The first call precedes the first query. `ctx` belongs to role dns, so use it
+     * only to log and to read the cluster's state. */
     void (*tick)(void *state, struct hm_module_ctx *ctx);
     /* Called after all filters have decided, in the thread that answers. `rcode`, `records` and
      * `size` describe the message that is sent. `next` is HM_DNS_TRUNCATE if the answer was

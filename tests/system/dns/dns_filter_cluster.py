@@ -17,16 +17,17 @@ def section(server, filters):
 
 
 class Servers:
-    """A control node that is also a host with service web, and dns nodes with these filters."""
+    """A control node that is also a host with service web, and dns nodes with these filters. `modules` is a
+    directory with custom filters."""
 
-    def __init__(self, cluster, *filters):
+    def __init__(self, cluster, *filters, modules=None):
         own, *spare = free_ports(1 + 2 * len(filters))
         self.control = cluster.add("c1", own, "control, host",
                                    "control: {bootstrap: true}\nservices: [{name: web, port: 80}]\n").start()
         until("the control node is ready", self.control.is_healthy)
         self.servers = [("127.0.0.1", spare.pop()) for _ in filters]
-        self.nodes = [cluster.add(f"d{i + 1}", spare.pop(), "dns",
-                                  f'join: ["127.0.0.1:{own}"]\n' + section(server, chain)).start()
+        common = f'join: ["127.0.0.1:{own}"]\n' + (f"modules: [{modules}]\n" if modules else "")
+        self.nodes = [cluster.add(f"d{i + 1}", spare.pop(), "dns", common + section(server, chain)).start()
                       for i, (server, chain) in enumerate(zip(self.servers, filters))]
 
     def wait(self, name=WEB, source=""):

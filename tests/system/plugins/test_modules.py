@@ -469,7 +469,7 @@ def test_the_example_dns_backend_answers_queries():
         library = cluster.dir / "whoami.so"
         subprocess.run([*install(cluster.dir), ROOT / "docs/examples/dns_whoami.c", "-o", library], check=True)
         name = "whoami.corp.internal"
-        server = Servers(cluster, [f"plugin: {{file: {library}, settings: {{name: {name}}}}}"]).wait().servers[0]
+        server = Servers(cluster, [f"whoami: {{name: {name}}}"], modules=cluster.dir).wait().servers[0]
         assert lookup(server, name, A, source="127.0.0.3") == (NOERROR, [(A, 0, bytes([127, 0, 0, 3]))])
         assert lookup(server, name, TXT) == (NOERROR, [])
 
@@ -494,7 +494,7 @@ const struct hm_dns_filter hm_dns_filter = {
 def test_a_reload_waits_until_a_dns_backend_has_loaded():
     """One backend loads its data in the first tick. The other backend needs three ticks, and has an `is_ready` hook."""
     with Cluster() as cluster:
-        compiler, servers = install(cluster.dir), Servers(cluster, ["nsid: {}"]).wait()
+        compiler, servers = install(cluster.dir), Servers(cluster, ["nsid: {}"], modules=cluster.dir).wait()
         server = servers.servers[0]
         for ticks in 1, 3:
             library = cluster.dir / f"late{ticks}.so"
@@ -505,7 +505,7 @@ def test_a_reload_waits_until_a_dns_backend_has_loaded():
                     assert lookup(server, WEB, A)[0] == NOERROR, "the backend was queried before it had loaded"
                     return is_denied
 
-                servers.rewrite([f"acl: {{deny: [{client}/32]}}", f"plugin: {{file: {library}}}"])
+                servers.rewrite([f"acl: {{deny: [{client}/32]}}", f"late{ticks}: {{}}"])
                 until("the new filters are active", is_reloaded)
 
 

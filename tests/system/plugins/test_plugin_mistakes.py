@@ -32,6 +32,23 @@ const struct hm_http_routes hm_http_routes = {.abi = HM_ABI, .list = (const stru
     {0}}};
 """
 
+FILTER = """#include <hivemind/dns.h>
+static const struct hm_conf_key rule_keys[] = {{.name = "to", .type = HM_CONF_IP, .required = true, .help = "an address"}};
+static const struct hm_conf_schema rule = {rule_keys, 1, "A rule."};
+static const struct hm_conf_key keys[] = {
+    {.name = "rules", .type = HM_CONF_MAP, .shape = HM_CONF_LIST, .child = &rule, .required = true, .help = "the rules"}};
+static const struct hm_conf_schema schema = {keys, 1, "A filter."};
+static void read_settings(void *state, const struct hm_conf_node *settings,
+                          const struct hm_dns_filter_environment *environment, struct hm_conf_errors *errors)
+{
+    const struct hm_conf_node *to = hm_conf_get(hm_conf_first(settings, "rules"), "to");
+    if (to->addr.family == 6) {
+        hm_conf_error(errors, &to->origin, "use IPv4");
+    }
+}
+const struct hm_dns_filter hm_dns_filter = {.abi = ABI, .name = NAME, .schema = &schema, .init = read_settings};
+"""
+
 
 def compile_plugin(library, source, *flags):
     library.parent.mkdir(exist_ok=True)
@@ -43,9 +60,18 @@ def build_role(cluster, abi="HM_MODULE_ABI", read=""):
     compile_plugin(cluster.dir / "modules/mine.so", ROLE, f"-DABI={abi}", f"-DREAD={read}")
 
 
+def build_filter(cluster, abi="HM_DNS_FILTER_ABI", name='"sieve"'):
+    compile_plugin(cluster.dir / "modules/sieve.so", FILTER, f"-DABI={abi}", f"-DNAME={name}")
+
+
 def add_node(cluster, roles, text=""):
     return cluster.add("a", free_ports(1)[0], f"control, {roles}",
                        f"control: {{bootstrap: true}}\nmodules: [{cluster.dir}/modules]\n{text}")
+
+
+def add_dns_server(cluster, filters):
+    return add_node(cluster, "dns", f"dns:\n  listen: ['127.0.0.1:{free_ports(1)[0]}']\n  zones: [{{name: corp.internal}}]\n"
+                                    f"  filters: [{filters}]\n")
 
 
 def test_errors_name_the_mistake():
@@ -57,6 +83,27 @@ def test_errors_name_the_mistake():
             build_role(cluster, **mistake)
             done = hivemind("check-config", "--modules", node.file)
             assert done.returncode != 0 and phrase in done.stderr, done
+
+
+def test_the_key_of_a_custom_filter_is_checked_with_its_schema():
+    with Cluster() as cluster:
+        build_filter(cluster)
+        valid = "sieve: {rules: [{to: 10.0.0.1}]}"
+        node = add_dns_server(cluster, valid)
+        assert hivemind("check-config", "--modules", node.file).returncode == 0
+        # The error's position is that of the second text.
+        for item, culprit, phrase in (("sieve: {rules: [{to: '::1'}]}", "to:", "use IPv4"),
+                                      ("sieve: {rules: [{to: x.y}]}", "x.y", "to: "),
+                                      ("sieve: {rule: []}", "rule:", "did you mean 'rules'"),
+                                      ("sieve: {}", "sieve", "rules is missing in sieve"),
+                                      (f"{{{valid}, nsid: {{}}}}", "nsid", "'sieve' and 'nsid' are mutually exclusive"),
+                                      ("absent: {}", "absent", "set `modules: [DIRECTORY]`"),
+                                      ("../modules/sieve: {}", "../", "unknown key")):
+            node.file.write_text(node.text.replace(valid, item))
+            position = f":{node.text.count(chr(10))}:{len('  filters: [') + item.index(culprit) + 1}: "
+            done = hivemind("check-config", "--modules", node.file)
+            assert done.returncode == 2, done
+            assert any(position in line and phrase in line for line in done.stderr.splitlines()), (done, position)
 
 
 def test_incomplete_routes_are_ignored():
@@ -86,14 +133,14 @@ def test_doctor_examines_a_node_with_a_third_party_role():
             assert done.returncode == 2 and phrase in done.stderr, done
 
 
-def test_inspection_runs_no_dns_filter():
+@pytest.mark.parametrize("item", ["plugin: {{file: {library}}}", "spy: {{any: [setting]}}"])
+def test_inspection_runs_no_dns_filter(item):
     """Any user can start a process that names a configuration file, and the doctor reads that file as root."""
     with Cluster() as cluster:
         marker, library = cluster.dir / "ran", cluster.dir / "modules/spy.so"
         compile_plugin(library, '#include <fcntl.h>\n__attribute__((constructor)) static void mark(void)'
                                 f'{{ open("{marker}", O_CREAT, 0600); }}\n')
-        node = add_node(cluster, "dns", f"dns:\n  listen: ['127.0.0.1:{free_ports(1)[0]}']\n  zones: [{{name: corp.internal}}]\n"
-                                        f"  filters: [plugin: {{file: {library}}}]\n")
+        node = add_dns_server(cluster, item.format(library=library))
         for words in ["check-config"], ["doctor", "-c"]:
             done = hivemind(*words, node.file)
             assert not marker.exists() and "was not loaded" in done.stdout + done.stderr, done

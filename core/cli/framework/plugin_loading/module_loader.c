@@ -4,6 +4,8 @@
 #include "core/io/os/directory_listing.h"
 #include "core/local_system/program.h"
 
+#include <hivemind/dns.h>
+
 #include <dlfcn.h>
 #include <limits.h>
 #include <stddef.h>
@@ -390,6 +392,24 @@ const struct hm_http_extension *hm_loader_http_extension(const struct hm_loader 
 {
     const struct hm_http_routes *routes = find_export(loader, name, "hm_http_routes", error);
     return routes && routes->abi == HM_ABI ? routes->internal : NULL;
+}
+
+/* ---- DNS filters ---- */
+
+bool hm_loader_find_dns_filter(const struct hm_loader *loader, const char *name,
+                               struct hm_conf_plugin *out)
+{
+    static const struct hm_conf_schema no_settings;
+    HM_LOCAL(hm_buf, error);
+    if (!find_module(loader, name, &out->file)) {
+        return false;
+    }
+    const struct hm_dns_filter *filter =
+        out->is_untrusted ? NULL : find_export(loader, name, "hm_dns_filter", &error);
+    if (filter && hm_abi_is_supported(filter->abi >> 16)) {
+        out->schema = filter->schema ? filter->schema : &no_settings;
+    }
+    return true;
 }
 
 /* ---- the extension of the host role ---- */

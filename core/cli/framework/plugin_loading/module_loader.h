@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/base/memory.h"
+#include "core/conf/plugin_keys.h"
 #include "core/node/node.h"
 
 #include <hivemind/admin.h>
@@ -72,6 +73,10 @@ const struct hm_http_extension *hm_loader_http_extension(const struct hm_loader 
  * receives the reasons why any module is skipped. The scopes of such a module are undeclared. */
 void hm_loader_control_sides(const struct hm_loader *loader, struct hm_control_sides *out,
                              struct hm_buf *complaints);
+/* Finds the file of the DNS filter NAME, and returns false if there is none. Unless `out` is marked
+ * as untrusted, also loads the file for its schema. Role dns reports a file that is unusable. */
+bool hm_loader_find_dns_filter(const struct hm_loader *loader, const char *name,
+                               struct hm_conf_plugin *out);
 /* Returns the export hm_host_extension of the module NAME in the default directories, or NULL. If
  * loading fails, `error` has the reason. The function is weak, because the host role also runs in
  * programs without a loader, such as the simulator. */

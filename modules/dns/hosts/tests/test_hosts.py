@@ -31,7 +31,7 @@ dns:
   threads: 2
   zones: [{zones}]
   filters:
-    - plugin: {{name: hosts, settings: {{file: {path}}}}}
+    - hosts: {{file: {path}}}
 {more_filters}""").start()
     server = "127.0.0.1", dns_port
     until("the zone is served", lambda: (lookup(server, "corp.internal", SOA) or [None])[0] == NOERROR)
