@@ -101,19 +101,33 @@ waits() {
     hivemind status 2>/dev/null | head -n 1
 }
 
+# Gives the units what the roles in $after need.
+update_units() { # update_units ROLE..: the arguments are the changed roles
+    if has vip; then
+        give_rights
+    elif grep -qs '^# Written by `hivemind role`' "$rights"; then
+        rm "$rights"
+    fi
+    case " $after " in *" control "*) systemctl enable --quiet --now hivemind-backup.timer || true ;; esac
+    case " $* " in *" control "*) has control || systemctl disable --quiet --now hivemind-backup.timer || true ;; esac
+}
+
+# Returns nonzero if the node does not start.
 restart() {
     if [ ! -d /run/systemd/system ]; then
         echo "systemd is not running: restart the node manually to apply the change"
         return
     fi
     systemctl daemon-reload # always, because an earlier run may have been interrupted
-    systemctl restart hivemind
+    systemctl restart hivemind || return
     for second in $(seq 30); do
         if hivemind status >/dev/null 2>&1; then break; fi
         if [ "$second" -gt 1 ] && waits; then return; fi # in the first second, the node may lack its authorization
         sleep 1
     done
-    echo "restarted the node: $(hivemind status | head -1)"
+    summary=$(hivemind status | head -1)
+    [ -n "$summary" ] || fail "the node does not respond after its restart. Run \`hivemind doctor\` to see why."
+    echo "restarted the node: $summary"
 }
 
 case $verb in
@@ -176,14 +190,15 @@ if [ -n "$voters" ] && ! await_voters; then
     fail "nothing was changed: without $silent, the control plane would have no quorum while this node restarts. Run \`hivemind doctor\` to see which node to start or replace first."
 fi
 for role; do hand_over "$role"; done
-if has vip; then
-    give_rights
-elif grep -qs '^# Written by `hivemind role`' "$rights"; then
-    rm "$rights"
+update_units "$@"
+if ! restart; then
+    take_back
+    after=$before
+    update_units "$@"
+    restart || true
+    [ -z "$said" ] || echo "$said" >&2
+    fail "the node does not start after this change, so its previous roles were restored. Run \`journalctl -u hivemind -n 50\` to see why."
 fi
-case " $after " in *" control "*) systemctl enable --quiet --now hivemind-backup.timer || true ;; esac
-case "$verb $* " in remove*" control "*) systemctl disable --quiet --now hivemind-backup.timer || true ;; esac
-restart
 if [ -n "$voters" ] && ! has control; then
     for _ in $(seq 10); do
         now=$(voters)

@@ -21,3 +21,14 @@ def test_a_module_adds_setup_steps():
         done = one.run("GUARD_FILE=/etc/passwd hivemind init", check=False)
         assert done.returncode == 1 and "guard-file: the guard file exists" in done.stderr and "role=" not in done.stdout, done
         assert "role=1 word=default node=one" in one.run("hivemind init").stdout
+
+
+def test_a_role_with_which_the_node_does_not_start_is_not_added():
+    """The command finds the module through its environment, which the node's unit does not have."""
+    with Cluster() as cluster, machine.Machine("one", "10.9.0.1") as one:
+        installed.install(one)
+        one.put(build_guard(cluster.dir) / "guard.so", "/opt/hm/guard.so")
+        one.run("hivemind init")
+        done = one.run("HIVEMIND_MODULES=/opt/hm hivemind role add guard", check=False, timeout=120)
+        assert done.returncode == 1 and "unknown role 'guard'" in done.stderr and "were restored" in done.stderr, done
+        assert "guard" not in one.run("hivemind status && hivemind check-config && hivemind role list").stdout
