@@ -13,7 +13,7 @@ import threading
 
 import pytest
 
-from cluster import BUILD, Cluster, free_ports, hivemind, until
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from nginx_program import nginx_command
 from paths import ROOT
 
@@ -130,6 +130,12 @@ def count_voters(node):
 def test_the_readme_shows_excerpts_of_the_manual_setup():
     for language, marker in ("nginx", "load_module"), ("yaml", "dns:"), ("yaml", "roles: [host]"):
         assert set(read_block(language, marker, README).splitlines()) <= set(read_block(language, marker).splitlines())
+
+
+def test_the_site_file_of_the_readme_is_valid_as_written():
+    """The block is not indented, because a shell would then miss the end of its here-document."""
+    command = replace_once(read_block("sh", "site apply", README), "hivemind site apply", f"{HIVEMIND} site check")
+    subprocess.run(["sh", "-ec", command], stdin=subprocess.DEVNULL, env=ENVIRONMENT, check=True)
 
 
 def test_the_manual_setup_serves_through_failures():
