@@ -173,7 +173,7 @@ const char *hm_dns_filters_preload(struct hm_dns_filters *filters, struct hm_mod
             item->filter->tick(item->state, ctx);
         }
         if (item->filter->is_ready && !item->filter->is_ready(item->state)) {
-            loading = item->filter->name ? item->filter->name : "plugin";
+            loading = item->filter->name;
         }
     }
     return loading;

@@ -71,6 +71,8 @@ open_filter(const char *path, const struct hm_conf_origin *origin, struct hm_con
                       "filter %s was built for interface version %u, but this release has version "
                       "%u: rebuild the filter with .abi = HM_DNS_FILTER_ABI",
                       path, number, HM_ABI);
+    } else if (!filter->name) {
+        hm_conf_error(errors, origin, "filter %s has no name: set .name in hm_dns_filter", path);
     } else {
         return filter;
     }

@@ -241,6 +241,8 @@ static enum hm_status list_restarts(void *context, struct hm_bytes file, struct 
     if (status == HM_OK) {
         hm_conf_diff(run->settings.root, fresh.root, &diff);
         list_keys(&diff, hm_settings_revert_restart_keys(&fresh, &run->settings, &diff), out);
+    } else {
+        out->size = strcspn(hm_buf_text(out), "\n"); /* a reason is one line */
     }
     return status == HM_OK ? HM_OK : HM_BAD_CONFIG;
 }

@@ -24,7 +24,7 @@ static enum hm_status read_settings(struct hm_module_ctx *ctx, const struct hm_c
     return HM_OK;
 }
 const struct hm_module hm_module = {
-    .abi = ABI, .name = "mine", .roles = (const char *const[]){"mine", NULL}, .schema = &schema, .init = read_settings};
+    .abi = ABI, .name = NAME, .roles = (const char *const[]){"mine", NULL}, .schema = &schema, .init = read_settings};
 const struct hm_http_routes hm_http_routes = {.abi = HM_ABI, .list = (const struct hm_http_path[]){
     {.method = "GET", .path = "/mine/complete", .help = "h", .example = "e", .response = "{}"},
     {.method = "GET", .path = "/mine/bare", .help = "h"},
@@ -56,8 +56,8 @@ def compile_plugin(library, source, *flags):
                     "-o", library], input=source, text=True, check=True)
 
 
-def build_role(cluster, abi="HM_MODULE_ABI", read=""):
-    compile_plugin(cluster.dir / "modules/mine.so", ROLE, f"-DABI={abi}", f"-DREAD={read}")
+def build_role(cluster, abi="HM_MODULE_ABI", read="", name='"mine"'):
+    compile_plugin(cluster.dir / "modules/mine.so", ROLE, f"-DABI={abi}", f"-DREAD={read}", f"-DNAME={name}")
 
 
 def build_filter(cluster, abi="HM_DNS_FILTER_ABI", name='"sieve"'):
@@ -78,11 +78,49 @@ def test_errors_name_the_mistake():
     with Cluster() as cluster:
         node = add_node(cluster, "mine")
         for mistake, phrase in (({"abi": "HM_ABI"}, "HM_MODULE_ABI"),
+                                ({"name": "NULL"}, "set .name"),
                                 ({"read": 'hm_conf_integer(section, "sise")'}, "'sise'"),
                                 ({"read": 'hm_conf_duration(section, "size")'}, "'size'")):
             build_role(cluster, **mistake)
             done = hivemind("check-config", "--modules", node.file)
             assert done.returncode != 0 and phrase in done.stderr, done
+
+
+def test_errors_name_the_mistake_in_a_filter():
+    with Cluster() as cluster:
+        node = add_dns_server(cluster, "ITEM")
+        for mistake, phrase in (({"abi": "HM_ABI"}, "HM_DNS_FILTER_ABI"), ({"name": "NULL"}, "set .name")):
+            build_filter(cluster, **mistake)
+            for item in "sieve: {rules: [{to: 10.0.0.1}]}", f"plugin: {{file: {cluster.dir}/modules/sieve.so}}":
+                node.file.write_text(node.text.replace("ITEM", item))
+                done = hivemind("check-config", "--modules", node.file)
+                assert done.returncode == 2 and phrase in done.stderr, done
+
+
+def test_a_control_node_skips_a_module_with_an_undefined_symbol():
+    """The node does not have the module's role. A plugin for release 1.3 can call a function that was removed."""
+    source = """#include <hivemind/control.h>
+void hm_removed_function(void);
+static void report_status(struct hm_module_ctx *ctx) { hm_removed_function(); }
+const struct hm_control_hooks hm_control_hooks = {.abi = HM_ABI, .role = "stale", .status = report_status};
+"""
+    with Cluster() as cluster:
+        compile_plugin(cluster.dir / "modules/stale.so", source, "-Wl,-z,lazy")
+        node = add_node(cluster, "host").start()
+        until("the module is skipped", lambda: node.logged("module skipped"))
+        until("the node is healthy", node.is_healthy)
+        assert node.logged("hm_removed_function")
+
+
+def test_check_config_prints_why_the_running_node_rejects_the_file():
+    """Only the command has the module in its search path."""
+    with Cluster() as cluster:
+        build_role(cluster)
+        node = cluster.add("a", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n").start()
+        until("the node is healthy", node.is_healthy)
+        node.file.write_text(node.text.replace("control, host", "control, mine"))
+        done = hivemind("check-config", node.file, env={"HIVEMIND_MODULES": str(cluster.dir / "modules")})
+        assert "unknown role 'mine'" in done.stderr and done.stderr.endswith("[DIRECTORY]`\n"), done
 
 
 def test_the_key_of_a_custom_filter_is_checked_with_its_schema():

@@ -180,6 +180,8 @@ static const struct hm_module *open_module(const char *path, const char *name, s
             error,
             "module %s has ABI %u, but this version of Hivemind supports %u to %u. Rebuild %s",
             name, module->abi >> 16, HM_ABI_OLDEST, HM_ABI, path);
+    } else if (!module->name) {
+        hm_buf_printf(error, "module %s has no name: set .name = \"%s\" in hm_module", name, name);
     } else if (strcmp(module->name, name) != 0) {
         hm_buf_printf(error, "%s contains module %s. Rename the file to %s" SUFFIX, path,
                       module->name, module->name);
@@ -268,7 +270,8 @@ static const void *find_export(const struct hm_loader *loader, const char *name,
         if (strcmp(symbol, "hm_control_hooks") == 0) {
             prefer_control_file(&path);
         }
-        void *handle = dlopen(hm_buf_text(&path), RTLD_LAZY | RTLD_LOCAL);
+        /* With lazy binding, the first call of an undefined function would end the process. */
+        void *handle = dlopen(hm_buf_text(&path), RTLD_NOW | RTLD_LOCAL);
         found = handle ? dlsym(handle, symbol) : NULL;
         if (!handle) {
             hm_buf_printf(error, "cannot load module %s: %s", name, dlerror());
