@@ -88,7 +88,7 @@ TEST(test_key_errors_are_reported_with_a_fix, set_up, tear_down)
          "a.yaml:7:5: tcp or http or https or grpc or command or none is missing in check: pass if "
          "a TCP "
          "connection to the service's port on the host's first address succeeds\n"
-         "a.yaml:10:23: 'tcp' and 'http' are mutually exclusive: set only one of them\n"},
+         "a.yaml:10:23: 'http' and 'tcp' are mutually exclusive: set only one of them\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
          "roles: [dns]\n"
