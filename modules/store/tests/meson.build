@@ -3,6 +3,7 @@ store = declare_dependency(dependencies: [module_dependency['store'], output])
 unit_tests += [
   ['request_numbers', files('test_request_numbers.c'), [base]],
   ['row_merge', files('test_row_merge.c'), [store]],
+  ['store_leave', files('test_store_leave.c'), [store, declare_dependency(link_args: '-Wl,--wrap=poll')]],
   ['store_replica', files('test_store_replica.c'), [store]],
 ]
 
