@@ -315,8 +315,9 @@ static uint16_t find_port(const struct hm_container *container,
 }
 
 /* Returns a service's health, and appends the cause of a failure to `why`. HM_HEALTH_CLOSED: the
- * container has exited, or nothing listens on its port. A stopping container, which may outlast
- * its stop timeout, is healthy only while its port is open, regardless of its HEALTHCHECK. */
+ * container has exited or is paused, or nothing listens on its port. A stopping container, which
+ * may outlast its stop timeout, is healthy only while its port is open, regardless of its
+ * HEALTHCHECK. */
 static enum hm_health find_fault(const struct hm_container *container,
                                  struct hm_container_label *label, uint16_t port, hm_ms now,
                                  hm_ms open_ms, struct hm_buf *why)
@@ -341,9 +342,8 @@ static enum hm_health find_fault(const struct hm_container *container,
         return HM_HEALTH_CLOSED;
     }
     if (strcmp(hm_json_text_at(state, "Status"), "paused") == 0) {
-        hm_buf_append_text(why,
-                           "the container is paused"); /* otherwise it would keep its sessions */
-        return HM_HEALTH_FAILING;
+        hm_buf_append_text(why, "the container is paused");
+        return HM_HEALTH_CLOSED;
     }
     /* The port needs no probe if the container is healthy or the node runs a check. */
     bool is_known =
@@ -415,6 +415,14 @@ static void put_tags(const struct hm_container *container, const struct hm_conta
     }
 }
 
+/* A drain silences alerts, so it ends with the process, even if the engine never completes the
+ * stop. */
+static bool is_stopping(const struct hm_container *container, hm_ms now)
+{
+    return container->process >= 0 &&
+           (now < container->stops_until || strcmp(container->listed, "stopping") == 0);
+}
+
 bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
                        struct hm_arena *arena, struct hm_containers *list)
 {
@@ -451,14 +459,13 @@ bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
                 hm_addr_format_ip(&item->published->addr, tag + strlen(tag));
                 *label->address = hm_name_of(tag);
             }
-            item->service = (struct hm_service){
-                .name = announce->service,
-                .weight = announce->weight ? announce->weight : HM_SHOW_WEIGHT_UNIT,
-                .vhosts = announce->vhosts,
-                .vhosts_count = announce->vhosts_count,
-                .health = (uint8_t)health,
-                .draining = now < container->stops_until || strcmp(state, "paused") == 0 ||
-                            strcmp(container->listed, "stopping") == 0};
+            item->service = (struct hm_service){.name = announce->service,
+                                                .weight = announce->weight ? announce->weight
+                                                                           : HM_SHOW_WEIGHT_UNIT,
+                                                .vhosts = announce->vhosts,
+                                                .vhosts_count = announce->vhosts_count,
+                                                .health = (uint8_t)health,
+                                                .draining = is_stopping(container, now)};
             put_tags(container, label, arena, &item->service);
         }
         list->services_count++;

@@ -194,6 +194,24 @@ def test_a_check_can_use_another_port_of_the_container():
         until("it is back", lambda: services(node) == {port: "served"} and node.json("services", "shop")[0]["health"] == "passing")
 
 
+def test_a_paused_container_and_a_stop_that_never_ends_are_outages():
+    def list_states():
+        return [(one["condition"], one["served"], one["cause"]) for one in node.json("services")]
+
+    with machine() as (_, node, engine):
+        process = engine.run("shop-1", free_ports(1)[0], {"hivemind": "shop"})
+        until("it is served", lambda: list_states() == [("healthy", True, "none")])
+        engine.change("shop-1", "pause", Status="paused")
+        until("the pause is an outage", lambda: list_states() == [("closed", False, "unhealthy")])
+        engine.change("shop-1", "unpause", Status="running")
+        until("it is served again", lambda: list_states() == [("healthy", True, "none")])
+        engine.change("shop-1", "update", Status="stopping")
+        until("the stop is a drain", lambda: list_states() == [("draining", False, "drained")])
+        process.kill()
+        process.wait()
+        until("the drain ends with the process", lambda: list_states() == [("closed", False, "unhealthy")])
+
+
 def test_a_grpc_check_uses_the_published_port():
     port, inner = free_ports(2)
     with machine() as (_, node, engine), grpc_peers.Server() as server:
@@ -281,7 +299,7 @@ def test_services_survive_crashes_of_the_engine_reader_and_node():
         assert "is stopping" in services(node, "late")[ports[3]], services(node, "late")
         engine.remove("late")
         engine.change("shop-0", "pause", Status="paused")
-        until("it is drained", lambda: services(node)[ports[0]].startswith("draining"))
+        until("it is paused", lambda: "is paused" in services(node)[ports[0]])
         engine.change("shop-0", "unpause", Status="running")
         until("it is served again", lambda: services(node) == both)
         # The engine is killed, and a container dies. Then all of them have other ports.
