@@ -103,7 +103,9 @@ void hm_outage_rules_fail_host(struct hm_state *state, const struct hm_id *host,
             /* If this host was only the standby, the outage began with an earlier failure. */
             struct hm_instance_removal last =
                 hm_last_removal_of_service(&state->view.records, &key);
-            const struct hm_name *culprit = last.kind == HM_INSTANCE_FAILED ? &last.host : name;
+            bool has_earlier_failure =
+                last.kind == HM_INSTANCE_FAILED && hm_shares_count_standbys(state, &key) > 0;
+            const struct hm_name *culprit = has_earlier_failure ? &last.host : name;
             put_lost_service(&batch, hm_name_bytes(&key),
                              &(struct hm_lost_service){service->name, *culprit, until_ms});
         }

@@ -1,6 +1,7 @@
 /* While a service has a drained instance, these records tell whether a drain or a loss has removed
  * its last undrained instance (docs/explanation/availability.md, "Drains and alerts").
- * standby_rules.c writes the records. */
+ * standby_rules.c writes the records. Declared sites and routes also have records while they have
+ * no drained instance, because such an instance can be registered later. */
 #pragma once
 
 #include "core/state/records.h"

@@ -4,6 +4,8 @@
 #include "core/service/lost_instance.h"
 #include "core/service/shutdown_tag.h"
 #include "core/state/change_batch.h"
+#include "core/state/declared_sites.h"
+#include "core/state/departures.h"
 #include "core/state/outage_records.h"
 #include "core/state/state_internal.h"
 
@@ -16,7 +18,7 @@ struct replacement {
     const struct hm_state *state;
     struct hm_name host;
     enum hm_instance_removal_kind absence; /* what it means that an instance is gone */
-    bool is_shutdown;
+    enum hm_instance_removal_kind drain;   /* what it means that an instance is drained */
     struct hm_host_config before;
     struct hm_host_config after;
     struct hm_change_batch batch;
@@ -94,18 +96,35 @@ static void note_removal(struct replacement *replacement, const struct hm_name *
                 (struct hm_instance_removal){kind, *host, view->index + 1}, &replacement->batch);
 }
 
+/* Turns the failures of a host among these records into withdrawals. */
+static void end_failure(const struct hm_records *records, struct hm_range range,
+                        const struct hm_name *host, struct hm_change_batch *batch)
+{
+    for (size_t i = range.first; i < range.end; i++) {
+        struct hm_instance_removal removal = hm_instance_removal_read(records->items[i]);
+        if (removal.kind == HM_INSTANCE_FAILED && hm_name_equal_nocase(&removal.host, host)) {
+            removal.kind = HM_INSTANCE_WITHDRAWN;
+            put_removal(records, records->items[i]->key, removal, batch);
+        }
+    }
+}
+
 static bool has_records(const struct hm_state *state, const struct hm_name *service)
 {
     struct hm_range all = hm_instance_removals_of(&state->view.records, service);
     return all.first != all.end;
 }
 
-static void delete_records(const struct hm_records *records, const struct hm_name *service,
-                           struct hm_change_batch *batch)
+/* Without a standby, only the records of declared sites and routes are kept. */
+static void delete_undeclared_records(struct replacement *replacement,
+                                      const struct hm_name *service)
 {
+    const struct hm_records *records = &replacement->state->view.records;
     struct hm_range all = hm_instance_removals_of(records, service);
     for (size_t i = all.first; i < all.end; i++) {
-        hm_change_batch_delete(batch, records->items[i]);
+        if (!hm_instance_removal_is_declared(records, records->items[i]->key)) {
+            hm_change_batch_delete(&replacement->batch, records->items[i]);
+        }
     }
 }
 
@@ -135,12 +154,8 @@ static enum fate find_fate(const struct hm_host_config *after, const struct hm_s
 
 /* Records the removals with this fate. A drain needs a record only to supersede a loss. */
 static void note_fates(struct replacement *replacement, const struct hm_service *instance,
-                       enum fate wanted)
+                       enum fate wanted, enum hm_instance_removal_kind kind)
 {
-    enum hm_instance_removal_kind kind = replacement->absence;
-    if (wanted == FATE_DRAINED) {
-        kind = replacement->is_shutdown ? HM_INSTANCE_FAILED : HM_INSTANCE_DRAINED;
-    }
     if (kind == HM_INSTANCE_DRAINED && !has_records(replacement->state, &instance->name)) {
         return;
     }
@@ -152,47 +167,95 @@ static void note_fates(struct replacement *replacement, const struct hm_service 
     }
 }
 
+/* Returns true if the latest removal of the service is a loss that also concerns this name. */
+static bool is_loss_recorded(const struct hm_records *records, const struct hm_name *service,
+                             struct hm_bytes vhost)
+{
+    const struct hm_instance_removal last = hm_last_removal_of_site(records, service, vhost);
+    return last.kind == HM_INSTANCE_WITHDRAWN &&
+           last.index == hm_last_removal_of_service(records, service).index;
+}
+
+/* Records a loss for the standbys that are registered later. The record does not blame a host, so a
+ * mass failure needs only one record. */
+static void note_loss_without_standby(struct replacement *replacement,
+                                      const struct hm_service *instance)
+{
+    const struct hm_records *records = &replacement->state->view.records;
+    const struct hm_name *service = &instance->name;
+    if (!hm_service_is_declared(records, service)) {
+        return;
+    }
+    for (uint32_t i = 0; i < count_vhosts(instance); i++) {
+        const struct hm_bytes vhost = vhost_at(instance, i);
+        if (find_fate(&replacement->after, instance, vhost) == FATE_GONE &&
+            !is_loss_recorded(records, service, vhost)) {
+            note_removal(replacement, service, vhost, HM_INSTANCE_WITHDRAWN, &replacement->host);
+        }
+    }
+}
+
 static void note_old_instances(struct replacement *replacement)
 {
-    const struct hm_state *state = replacement->state;
     const struct hm_host_config *before = &replacement->before;
     HM_AUTO_FREE const struct hm_service **covered = NULL; /* undrained, and with a standby */
     size_t covered_count = 0;
     HM_EACH(before->services, before->services_count, instance) {
-        uint64_t standbys = hm_shares_count_standbys(state, &instance->name);
-        if (standbys == 0) {
-            continue;
-        }
-        if (standbys + count_drained(&replacement->after, &instance->name) ==
-            count_drained(before, &instance->name)) {
-            delete_records(&state->view.records, &instance->name, &replacement->batch);
-        } else if (!instance->draining) {
+        const struct hm_name *service = &instance->name;
+        bool keeps_standby =
+            count_drained(&replacement->after, service) > 0 ||
+            hm_shares_count_standbys(replacement->state, service) > count_drained(before, service);
+        if (!instance->draining && keeps_standby) {
             HM_APPEND(covered, covered_count) = instance;
+        } else if (!instance->draining) {
+            note_loss_without_standby(replacement, instance);
+        } else if (!keeps_standby) {
+            delete_undeclared_records(replacement, service);
         }
     }
     HM_EACH(covered, covered_count, instance) {
-        note_fates(replacement, *instance, FATE_DRAINED);
+        note_fates(replacement, *instance, FATE_DRAINED, replacement->drain);
     }
     HM_EACH(covered, covered_count, instance) {
-        note_fates(replacement, *instance, FATE_GONE);
+        note_fates(replacement, *instance, FATE_GONE, replacement->absence);
     }
 }
 
 /* ---- instances that come ---- */
 
+/* Returns the failed last host of the service or of its undeclared site, or an empty name. */
+static struct hm_name find_failed_host(const struct hm_view *view, const struct hm_name *service,
+                                       struct hm_bytes vhost)
+{
+    const struct hm_records *records = &view->records;
+    const struct hm_record *record = hm_lost_service_find(records, service);
+    struct hm_lost_service lost;
+    if (record && hm_lost_service_read(record->value, &lost)) {
+        return lost.host;
+    }
+    HM_LOCAL(hm_arena, arena);
+    struct hm_vacant_vhost reserved;
+    struct hm_departure departure;
+    if (hm_site_is_lost(records, vhost) && !hm_lost_site_is_dismissed(records, vhost) &&
+        hm_view_reserved(view, vhost, &reserved) &&
+        hm_name_equal_nocase(&reserved.service, service) &&
+        hm_departure_find(records, &reserved.host, &arena, &departure)) {
+        return departure.name;
+    }
+    return (struct hm_name){0};
+}
+
 /* The return of a host ends its own failure, but a drained instance ends no failure of another
  * host. */
 static void note_new_instance(struct replacement *replacement, const struct hm_service *instance)
 {
-    const struct hm_records *records = &replacement->state->view.records;
-    const struct hm_record *record = hm_lost_service_find(records, &instance->name);
-    struct hm_lost_service lost;
-    bool has_other_failed = record && hm_lost_service_read(record->value, &lost) &&
-                            !hm_name_equal_nocase(&lost.host, &replacement->host);
-    if (has_other_failed && hm_instance_is_standby(instance)) {
-        for (uint32_t i = 0; i < count_vhosts(instance); i++) {
-            note_removal(replacement, &instance->name, vhost_at(instance, i), HM_INSTANCE_FAILED,
-                         &lost.host);
+    const struct hm_view *view = &replacement->state->view;
+    const struct hm_records *records = &view->records;
+    for (uint32_t i = 0; hm_instance_is_standby(instance) && i < count_vhosts(instance); i++) {
+        const struct hm_bytes vhost = vhost_at(instance, i);
+        const struct hm_name failed = find_failed_host(view, &instance->name, vhost);
+        if (failed.size && !hm_name_equal_nocase(&failed, &replacement->host)) {
+            note_removal(replacement, &instance->name, vhost, HM_INSTANCE_FAILED, &failed);
         }
     }
     struct hm_range all = hm_instance_removals_of(records, &instance->name);
@@ -201,13 +264,7 @@ static void note_new_instance(struct replacement *replacement, const struct hm_s
                 is_of_service(old, &instance->name))) {
         return;
     }
-    for (size_t i = all.first; i < all.end; i++) {
-        const struct hm_instance_removal removal = hm_instance_removal_read(records->items[i]);
-        if (removal.kind == HM_INSTANCE_FAILED &&
-            hm_name_equal_nocase(&removal.host, &replacement->host)) {
-            hm_change_batch_delete(&replacement->batch, records->items[i]);
-        }
-    }
+    end_failure(records, all, &replacement->host, &replacement->batch);
 }
 
 /* ---- requests ---- */
@@ -222,22 +279,25 @@ static void replace_config(struct hm_state *state, const struct hm_id *host,
                            const struct hm_name *name, struct hm_bytes config,
                            enum hm_instance_removal_kind absence, struct hm_outcome *out)
 {
-    /* In most clusters, no config needs to be decoded. */
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_host_config after = read_config(config, &arena);
     if (hm_shares_count_standbys(state, NULL) == 0 &&
-        count_records(state, HM_SCOPE_LOST_SERVICES) == 0) {
+        count_records(state, HM_SCOPE_SITE_USES) == 0 &&
+        !HM_FIND(after.services, after.services_count, instance, instance->draining)) {
         return;
     }
-    HM_LOCAL(hm_arena, arena);
     HM_LOCAL(replacement, replacement);
     struct hm_host_state committed = {0};
     (void)hm_view_host(&state->view, host, &arena, &committed);
-    replacement = (struct replacement){.state = state,
-                                       .host = *name,
-                                       .absence = absence,
-                                       .before = read_config(committed.config, &arena),
-                                       .after = read_config(config, &arena)};
-    replacement.is_shutdown = HM_FIND(replacement.after.tags, replacement.after.tags_count, tag,
-                                      hm_name_is(&tag->name, HM_SHUTDOWN_TAG));
+    bool is_shutdown =
+        HM_FIND(after.tags, after.tags_count, tag, hm_name_is(&tag->name, HM_SHUTDOWN_TAG));
+    replacement =
+        (struct replacement){.state = state,
+                             .host = *name,
+                             .absence = absence,
+                             .drain = is_shutdown ? HM_INSTANCE_FAILED : HM_INSTANCE_DRAINED,
+                             .before = read_config(committed.config, &arena),
+                             .after = after};
     note_old_instances(&replacement);
     HM_EACH(replacement.after.services, replacement.after.services_count, instance) {
         note_new_instance(&replacement, instance);
@@ -267,14 +327,10 @@ void hm_standby_rules_forget(struct hm_state *state, const struct hm_name *name,
 {
     const struct hm_records *records = &state->view.records;
     HM_LOCAL(hm_change_batch, batch);
-    delete_records(records, name, &batch);
-    struct hm_range all = hm_records_range(records, HM_SCOPE_INSTANCE_REMOVALS);
-    for (size_t i = all.first; i < all.end; i++) {
-        struct hm_instance_removal removal = hm_instance_removal_read(records->items[i]);
-        if (removal.kind == HM_INSTANCE_FAILED && hm_name_equal_nocase(&removal.host, name)) {
-            removal.kind = HM_INSTANCE_WITHDRAWN;
-            put_removal(records, records->items[i]->key, removal, &batch);
-        }
+    struct hm_range own = hm_instance_removals_of(records, name);
+    for (size_t i = own.first; i < own.end; i++) {
+        hm_change_batch_delete(&batch, records->items[i]);
     }
+    end_failure(records, hm_records_range(records, HM_SCOPE_INSTANCE_REMOVALS), name, &batch);
     hm_change_batch_emit(state, &batch, out);
 }

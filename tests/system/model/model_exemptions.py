@@ -91,13 +91,6 @@ def has_refused_site(committed, instances, previous=None):
                             for instance in instances)
 
 
-def is_late_standby(state, instance, previous):
-    """An instance that is registered while drained can hide the earlier loss of an instance (known-issues.md)."""
-    has_new_names = not previous or previous.vhosts != instance.vhosts
-    return state.is_drained(instance) and has_new_names and any(
-        departure.instance.service == instance.service and departure.manner != "drained" for departure in state.committed.departures)
-
-
 def reason_to_omit_restore(state):
     """Returns None if the manual decides the result of a restore."""
     owners = {**state.backup.owners, **state.backup.reserved}

@@ -112,14 +112,12 @@ class Host:
         self.engine.run(name, port, {"hivemind": " ".join(self.real_arguments(step))}, listens=False, requested_address=port, Pid=os.getpid())
 
     def stop_container(self, step):
-        """Like `docker stop` and `docker rm`."""
+        """Like `docker stop` with `--rm`: the reader never sees the exited container, which would no longer be drained."""
         name = self.containers.pop(tuple(step.words))
         self.engine.emit_event("kill", name, signal=str(signal.SIGTERM.value))
         address = f"{HOSTS[self.name]}:{self.ports[step.words[1]]}"
         until(f"{name} is draining", lambda: (address, "draining") in
               ((entry["addr"], entry["condition"]) for entry in self.node.json("services", step.words[0])))
-        self.engine.change(name, "die", Status="exited", Pid=0)
-        self.engine.emit_event("stop", name)
         self.engine.remove(name)
 
     def crash_container(self, step):

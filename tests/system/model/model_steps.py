@@ -155,7 +155,6 @@ def apply_announcement(state, step):
         return
     previous = state.registrations.get(instance.key)
     require(not previous or "container" not in (previous.origin, instance.origin), "a container needs a port of its own")
-    require(not exemptions.is_late_standby(state, instance, previous), "a known issue")
     require(instance.origin == "command" or instance.has_active_check, "the model knows only the node's own checks")
     if instance.origin == "consul":
         require(instance.host in CONSUL_HOSTS, "the host has no Consul API")

@@ -2,6 +2,8 @@
 
 import socket
 
+import pytest
+
 from api_node import Observer
 from cluster import Cluster, until
 from secure import run_ok
@@ -94,9 +96,40 @@ def test_the_return_of_a_standby_ends_no_outage():
         cluster.expect({})
 
 
-def test_the_drain_of_a_shutdown_silences_nothing():
+def test_a_drained_instance_that_is_registered_later_hides_no_outage():
     with StandbyCluster() as cluster:
-        cluster.add_pair("mail", 25)
+        run_ok(cluster.standby, "drain")
+        run_ok(cluster.other, "announce", "shop", 80)
+        run_ok(cluster.other, "withdraw", "shop")
+        for service, site, other_site in ("web", "a.test", "b.test"), ("blog", "old.test", "new.test"):
+            run_ok(cluster.active, "announce", service, 81, "--vhost", site)
+            run_ok(cluster.other, "announce", service, 82, "--vhost", other_site)
+        cluster.active.kill()
+        outages = {"shop": "no_instance", "a.test": "no_instance", "old.test": "host_failed"}
+        cluster.expect(outages)
+        for _ in range(2):
+            run_ok(cluster.standby, "announce", "shop", 80)
+            run_ok(cluster.standby, "announce", "web", 81, "--vhost", "a.test")
+            assert cluster.list_critical() == outages
+            for service in "shop", "web":
+                run_ok(cluster.standby, "withdraw", service)
+        run_ok(cluster.standby, "announce", "blog", 81, "--vhost", "old.test")
+        assert cluster.list_critical() == outages
+
+
+def test_a_deployment_on_a_drained_host_is_silent():
+    with StandbyCluster() as cluster:
+        for command in "announce web 80", "withdraw web", "announce web 80", "drain", "withdraw web", "announce web 81":
+            run_ok(cluster.active, *command.split())
+        cluster.expect({})
+
+
+@pytest.mark.parametrize("has_standby", (True, False))
+def test_the_drain_of_a_shutdown_silences_nothing(has_standby):
+    with StandbyCluster() as cluster:
+        if has_standby:
+            cluster.add_pair("mail", 25)
+        run_ok(cluster.active, "announce", "mail", 25)
         cluster.active.stop()
         cluster.active.start(env={"RUNTIME_DIRECTORY": str(cluster.dir)})
         until("h1 is ready", cluster.active.is_healthy)
