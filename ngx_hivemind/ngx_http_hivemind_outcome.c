@@ -8,6 +8,8 @@
 #define FAST_RESPONSE_MS 100
 /* An endpoint that has begun a response within this time is busy, not hung. */
 #define HUNG_MS 5000
+/* A health check notices a dead instance within this time. */
+#define UNREACHABLE_MS 10000
 
 static const struct {
     const char *code;
@@ -129,10 +131,38 @@ static struct hm_counter_slot *find_service_slot(const struct ngx_hivemind_peer 
                                      ngx_current_msec);
 }
 
-/* Returns true if a failed request has found no working instance. */
-static bool is_unserved(const struct ngx_http_hivemind_outcome *outcome)
+/* Notes a request that could not connect to a healthy endpoint. Returns true if such requests have
+ * recurred for so long that the health checks evidently miss the fault. */
+static bool note_unreachable(struct hm_counter_slot *slot)
 {
-    return !outcome->was_connected || !summarize_service(&outcome->peer->target).has_healthy;
+    if (hm_elapsed_ms(slot->unreachable_at, ngx_current_msec) > UNREACHABLE_MS) {
+        slot->unreachable_since = ngx_current_msec;
+    }
+    slot->unreachable_at = ngx_current_msec;
+    return hm_elapsed_ms(slot->unreachable_since, ngx_current_msec) >= UNREACHABLE_MS;
+}
+
+/* Returns true if a failed request has found no working instance, and an outage explains that or
+ * is likely to do so soon. */
+static bool is_unserved(const struct ngx_http_hivemind_outcome *outcome,
+                        struct hm_counter_slot *slot)
+{
+    if (!summarize_service(&outcome->peer->target).has_healthy) {
+        slot->unreachable_at = 0;
+        return true;
+    }
+    if (outcome->was_connected) {
+        return false;
+    }
+    bool needed_connection = !outcome->reason || outcome->reason == NGX_HIVEMIND_INSTANCES_FAILED;
+    return !needed_connection || !note_unreachable(slot);
+}
+
+/* Returns true if the client has given up while the request waited for a connection. */
+static bool is_abandoned(const struct ngx_http_hivemind_outcome *outcome)
+{
+    return !outcome->was_connected &&
+           ngx_current_msec - outcome->started_at >= HM_PAGE_OVERDUE_MS_MIN;
 }
 
 /* The cleanup handler. A request that reached no instance counts only if the service is at fault.
@@ -146,18 +176,24 @@ static void count_outcome(void *data)
         return;
     }
     bool is_error = (outcome->reason || outcome->has_error_status) && !outcome->is_preview;
-    if (outcome->was_tried || is_error) {
+    bool is_counted = outcome->was_tried || is_error;
+    if (!is_counted && !is_abandoned(outcome)) {
+        return;
+    }
+    struct hm_counter_slot *slot = find_service_slot(outcome->peer);
+    if (is_counted) {
         struct hm_traffic_counts request = {.requests = 1, .errors = is_error};
-        if (is_error && is_unserved(outcome)) {
+        if (is_error && is_unserved(outcome, slot)) {
             request.unserved = 1;
         } else {
             request.first_byte_ms = outcome->first_byte_ms;
         }
-        struct hm_counter_slot *slot = find_service_slot(outcome->peer);
         hm_counter_slot_add(slot, &request, ngx_current_msec);
-        if (outcome->has_hidden_error && !is_error && !outcome->is_preview) {
-            hm_counter_slot_add_hidden_error(slot, true, 0, ngx_current_msec);
-        }
+    }
+    if (!is_error && !outcome->is_preview &&
+        (outcome->has_hidden_error || (is_abandoned(outcome) && !is_unserved(outcome, slot)))) {
+        hm_counter_slot_add_hidden_error(slot, is_counted, ngx_current_msec - outcome->started_at,
+                                         ngx_current_msec);
     }
 }
 

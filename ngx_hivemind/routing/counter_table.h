@@ -31,6 +31,10 @@ struct hm_counter_slot {
     uint64_t errors_ppm;
     uint64_t answered_at;  /* when an attempt with a response last ended, as hm_ms */
     uint64_t responded_at; /* when the newest known response began, as hm_ms */
+    /* Only for a service: the first and the last request, as hm_ms, of the latest series of
+     * requests that could not connect to a healthy endpoint. */
+    uint64_t unreachable_since;
+    uint64_t unreachable_at;
     struct hm_name service;
     struct hm_addr addr; /* none for a service */
     struct hm_traffic_counts samples[HM_COUNTER_SAMPLES];

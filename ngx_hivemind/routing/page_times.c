@@ -2,9 +2,7 @@
 
 #define PATH_BYTES_MAX 128u
 /* How long a slow response is remembered while the page responds faster. */
-#define MEMORY_MS 600000u
-/* A client with a timeout of one second has waited slightly less than that for the instance. */
-#define OVERDUE_MS_MIN 900u
+#define MEMORY_MS      600000u
 #define OVERDUE_FACTOR 2u
 
 /* One step of FNV-1a. Most responses need a key, and a collision only loses a history. */
@@ -42,7 +40,8 @@ void hm_page_times_add(struct hm_page_times *times, uint64_t page, hm_ms respons
     bool is_expired = now > known->slowest_at + MEMORY_MS;
     /* Fast pages do not evict a slow page, which would then seem fast after its next early
      * response. */
-    bool may_evict = known->page != page && known->slowest_ms < OVERDUE_MS_MIN / OVERDUE_FACTOR;
+    bool may_evict =
+        known->page != page && known->slowest_ms < HM_PAGE_OVERDUE_MS_MIN / OVERDUE_FACTOR;
     if (is_expired || may_evict || response_ms > known->slowest_ms) {
         *known = (struct hm_page_time){page, response_ms, now};
     }
@@ -51,6 +50,6 @@ void hm_page_times_add(struct hm_page_times *times, uint64_t page, hm_ms respons
 bool hm_page_times_is_overdue(const struct hm_page_times *times, uint64_t page, hm_ms waited_ms)
 {
     const struct hm_page_time *known = &times->items[page % HM_PAGE_TIMES];
-    return known->page == page && waited_ms >= OVERDUE_MS_MIN &&
+    return known->page == page && waited_ms >= HM_PAGE_OVERDUE_MS_MIN &&
            waited_ms / OVERDUE_FACTOR > known->slowest_ms;
 }

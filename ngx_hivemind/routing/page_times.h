@@ -8,6 +8,8 @@
 #include "core/base/ids.h"
 
 #define HM_PAGE_TIMES 8192u
+/* A client with a timeout of one second has waited slightly less than that for the instance. */
+#define HM_PAGE_OVERDUE_MS_MIN 900u
 
 struct hm_page_time {
     uint64_t page;    /* see hm_page_key */
