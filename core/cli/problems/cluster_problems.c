@@ -15,6 +15,7 @@
 #include "core/wire/setting_review.h"
 
 #include <hivemind/json.h>
+#include <hivemind/sites.h>
 
 #include <stdio.h>
 #include <string.h>
@@ -267,11 +268,21 @@ static void track_service(struct report *report, const char *service)
     hm_problem_list_track(&report->list, "service", "%s", service);
 }
 
+/* Gives all symptoms of a service's outage one ID. The service of nginx stands for its role. */
+static void track_outage(struct report *report, const char *service)
+{
+    track_service(report, service);
+    if (strcmp(service, HM_SITES_SERVICE) == 0) {
+        hm_problem_list_track(&report->list, "id", "role_down:" HM_NGINX_ROLE);
+    } else {
+        hm_problem_list_track(&report->list, "id", HM_PROBLEM_ID_SERVICE "%s", service);
+    }
+}
+
 /* One problem stands for all routes to a target, so the subject can change. */
 static void track_route(struct report *report, const struct hm_route_summary *route)
 {
-    track_service(report, route->target.text);
-    hm_problem_list_track(&report->list, "id", "route_broken:%s", route->target.text);
+    track_outage(report, route->target.text);
     hm_problem_list_track(&report->list, "parent", "%s", route->service.text);
 }
 
@@ -299,7 +310,7 @@ static void check_drained_service(struct report *report, const struct hm_name *s
     const char *name = service->text;
     hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, name, "service %s is down", name);
     set_cause(report, cause);
-    track_service(report, name);
+    track_outage(report, name);
     hm_problem_set_detail(&report->list,
                           "%s, and the other instances are drained. Restore the instance, or run "
                           "`hivemind undrain` on a standby. If the service was retired, run "
@@ -336,7 +347,7 @@ static void check_service(struct report *report, const struct hm_service_summary
         hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, name, "service %s is down",
                             name);
         set_cause(report, cause);
-        track_service(report, name);
+        track_outage(report, name);
     }
     hm_problem_set_detail(&report->list, "%.*s%s", HM_TEXT(faulty->reasons),
                           faulty->count > HM_FAULTY_NAMED_MAX ? "; and more" : "");
@@ -364,7 +375,7 @@ static void add_missing_service(struct report *report, const struct hm_name *ser
     hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, service->text, "service %s is down",
                         service->text);
     set_cause(report, cause);
-    track_service(report, service->text);
+    track_outage(report, service->text);
 }
 
 /* Reports a service without instances, once. `host` is its last host; NULL: not known. */

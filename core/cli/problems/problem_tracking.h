@@ -21,6 +21,8 @@
 
 /* The ID that all symptoms of a failed or unreachable control plane share. */
 #define HM_PROBLEM_ID_CONTROL_PLANE "control_plane"
+/* Followed by a name in lower case: the ID that all symptoms of a service's outage share. */
+#define HM_PROBLEM_ID_SERVICE "service_down:"
 
 /* Returns a tracking key of a problem; empty if the key is missing. */
 const char *hm_problem_tracking_text(const json_t *problem, const char *key);

@@ -251,13 +251,16 @@ def compare_open_alerts(run, what, alerts, required, permitted):
 
 
 def open_problem_alerts(events):
-    """Returns {(kind, subject): service}. A lost quorum and an unreachable control plane are one problem."""
+    """Returns {(kind, subject): the services that it concerns}. A lost quorum and an unreachable control plane are one problem."""
     latest = {event["id"]: event for event in events if "problem" in event}
     alerts = {}
     for event in latest.values():
         if event["kind"] == "problem_started":
             kind, subject = event["problem"]["kind"], event["problem"].get("subject")
-            alerts[NO_QUORUM if kind in ("no_quorum", "control_unreachable") else (kind, subject)] = event.get("service")
+            if kind == "route_broken":
+                alerts["service_down", event["service"]] = {event["service"], subject}
+            else:
+                alerts[NO_QUORUM if kind in ("no_quorum", "control_unreachable") else (kind, subject)] = {event.get("service")}
     return alerts
 
 
@@ -272,10 +275,11 @@ def check_problem_alerts(run):
         if not state.has_quorum:
             ensure(NO_QUORUM in alerts, f"{node}: no alert for the lost quorum: got {alerts}")
             continue
-        permitted = {(kind, subject) for kind, subject, _ in reports.problems(state)}
-        permitted |= {problem for problem, service in alerts.items() if service in reports.down_services(state)}
-        permitted |= {("route_broken", service) for service in reports.down_services(state)}
-        compare_open_alerts(run, f"{node}: problem_started without problem_ended", set(alerts), reports.critical_problems(state), permitted)
+        problems = reports.alertable_problems(state)
+        required = {(kind, subject) for kind, subject, severity in problems if severity == "critical"}
+        permitted = {(kind, subject) for kind, subject, _ in problems}
+        permitted |= {problem for problem, services in alerts.items() if services & reports.down_services(state)}
+        compare_open_alerts(run, f"{node}: problem_started without problem_ended", set(alerts), required, permitted)
         run.alerted_problems = reports.critical_problems(state)
 
 

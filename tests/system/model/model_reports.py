@@ -108,11 +108,11 @@ def excluded_sites(state, service):
 
 
 def broken_routes(state):
-    """Returns a set of (the site's service, severity). The problem service_down hides the routes to a service that is not drained."""
+    """Returns a set of (the site's service, target, severity). The problem service_down hides the routes to a service that is not drained."""
     owners = state.committed.owners
-    causes = {(owners[site], cause_of(state, route.target)) for site, route in list_routes(state)
+    causes = {(owners[site], route.target, cause_of(state, route.target)) for site, route in list_routes(state)
               if state.instances(owners[site]) and (route.target not in down_services(state) or cause_of(state, route.target) == "drained")}
-    return {(service, "warning" if cause == "drained" else "critical") for service, cause in causes if cause != "none"}
+    return {(service, target, "warning" if cause == "drained" else "critical") for service, target, cause in causes if cause != "none"}
 
 
 def has_outage(state, service):
@@ -123,7 +123,7 @@ def problems(state):
     """Returns a set of (kind, subject, severity) for PROBLEM_KINDS."""
     found = {("site_unavailable", site, "critical" if site in alerted_sites(state) else "warning")
              for site in unavailable_sites(state)}
-    found |= {("route_broken", service, severity) for service, severity in broken_routes(state)}
+    found |= {("route_broken", service, severity) for service, _, severity in broken_routes(state)}
     for service in SERVICES:
         cause = cause_of(state, service)
         if has_outage(state, service):
@@ -137,6 +137,12 @@ def problems(state):
 
 def critical_problems(state):
     return {(kind, subject) for kind, subject, severity in problems(state) if severity == "critical"}
+
+
+def alertable_problems(state):
+    """Like problems(), but a broken route counts as the outage of its target (alerts.md)."""
+    return {problem for problem in problems(state) if problem[0] != "route_broken"} | {
+        ("service_down", target, severity) for _, target, severity in broken_routes(state)}
 
 
 def losses(before, after, services):

@@ -28,11 +28,11 @@ def start_canary(cluster, proxies):
     return [proxy.get(SHOP)[0] for proxy in proxies * 60].count(500)
 
 
-def follow_errors(cluster, node):
+def follow_errors(cluster, node, kinds="service_errors,service_errors_cleared"):
     """Starts `events --follow`. Returns the process, and a function that lists the events of all such processes."""
     path = node.dir / "events"
     with path.open("a") as output:
-        process = subprocess.Popen([HIVEMIND, "events", "--follow", "--kind", "service_errors,service_errors_cleared", "--format", "json",
+        process = subprocess.Popen([HIVEMIND, "events", "--follow", "--kind", kinds, "--format", "json",
                                     "--state", node.dir / "state", "--socket", node.socket], stdout=output, env=ENVIRONMENT)
     cluster.callback(process.wait)
     cluster.callback(process.kill)
@@ -141,6 +141,55 @@ def test_requests_without_a_working_instance_send_no_error_alert():
         list_events = follow_errors(cluster, cluster.control)[1]
         until("the alert is sent", lambda: "broken" in [event["service"] for event in list_events()])
         assert len(list_events()) == 1
+
+
+def test_healthy_instances_that_accept_no_connection_alert():
+    """One instance refuses connections. The other instance hangs with a full backlog, and its clients give up first."""
+    with TrafficCluster() as cluster, socket.create_server(("127.0.0.1", 0), backlog=0) as hung, \
+            socket.create_connection(hung.getsockname()):
+        proxy = cluster.add_proxy("n1")
+        ports = {"refused": free_ports(1)[0], "hung": hung.getsockname()[1]}
+        for service, port in ports.items():
+            cluster.run("announce", service, port, "--check", "none")
+        list_events = follow_errors(cluster, cluster.control)[1]
+
+        def send_requests():
+            with contextlib.ExitStack() as stack:
+                for service in list(ports) * 5:
+                    client = stack.enter_context(socket.create_connection(("127.0.0.1", proxy.port), 1.1))
+                    client.sendall(f"GET /named?service={service} HTTP/1.0\r\nHost: x\r\n\r\n".encode())
+                with contextlib.suppress(socket.timeout):
+                    client.recv(1)
+
+        until("both alerts are sent", lambda: send_requests() or {event["service"] for event in list_events()} == set(ports), 90)
+
+
+def test_errors_that_precede_an_outage_send_no_second_alert():
+    with TrafficCluster() as cluster:
+        proxy = cluster.add_proxy("n1")
+        with socket.create_server(("", 0)) as health:
+            cluster.run("announce", "dying", proxy.bad, "--check", f"tcp:{health.getsockname()[1]}", "--wait-healthy")
+            cluster.run("announce", "lasting", proxy.bad)
+            assert {proxy.get(SHOP, f"/named?service={name}")[0] for name in ["dying", "lasting"] * 20} == {500}
+        until("the check fails", lambda: cluster.control.json("services", "dying")[0]["condition"] == "failing")
+        list_events = follow_errors(cluster, cluster.control, "problem_started,service_errors")[1]
+        until("two alerts are sent", lambda: len(list_events()) >= 2, 60)
+        assert [(event["kind"], event["service"]) for event in list_events()] == [("problem_started", "dying"), ("service_errors", "lasting")]
+
+
+@pytest.mark.full
+def test_the_loss_of_the_last_nginx_sends_one_alert():
+    with TrafficCluster() as cluster:
+        proxy = cluster.add_proxy("n1")
+        cluster.add_node("h1", "host", f"services: [{{name: nginx-sites, port: {proxy.port}, check: {{tcp: true, interval: 200ms}}}}]\n")
+        until("the check passes", lambda: [one["condition"] for one in cluster.control.json("services")] == ["healthy"])
+        list_events = follow_errors(cluster, cluster.control, "problem_started")[1]
+        proxy.stop()
+        until("both symptoms are listed", lambda: {"role_down", "service_down"} <= {one["kind"] for one in cluster.get("/problems")}, 60)
+        until("the alert is sent", list_events, 60)
+        cluster.run("announce", "probe", "9", "--check", "tcp")
+        until("a later alert is sent", lambda: list_events()[-1].get("service") == "probe", 60)
+        assert [event["id"] for event in list_events()] == ["role_down:nginx", "service_down:probe"]
 
 
 def test_readers_of_many_services_wait_for_their_turn():

@@ -147,7 +147,7 @@ def test_state_survives_restarts():
         emit(node, "missed")
         assert node.cli("withdraw", "web").returncode == 0
         with run_events(node, *arguments) as read_output:
-            until("the recovery is reported", lambda: "problem_ended" in read_output())
+            until("the recovery is reported", lambda: "problem_ended" in read_output(), 60)
             assert list_delivered(read_output()) == ["missed", "ended: service web is down"]
         done = node.cli("events", "--follow", "--state", node.file)
         assert done.returncode == 1 and "invalid state file" in done.stderr, done
@@ -287,6 +287,23 @@ def test_a_crash_loop_sends_one_alert():
 
 
 @pytest.mark.full
+def test_an_outage_keeps_its_alert_through_a_short_recovery_and_a_withdrawal():
+    """The withdrawal turns the problem `service_down` of a route's target into `route_broken`."""
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        host = observer.add("h1", "host", "services: [{name: shop, port: 1}]\n")
+        force(observer.node, site("shop.test", "shop", route("/a", "api")))
+        run_ok(host, "announce", "api", "9", "--check", "tcp")
+        with watch_problems(observer.node) as expect:
+            expect("+service_down:api")
+            run_ok(host, "announce", "api", "10", "--ttl", "9s")
+            until("the second instance expires", lambda: len(host.json("services", "api")) == 1)
+            run_ok(host, "withdraw", "api")
+            run_ok(host, "announce", "probe", "9", "--check", "tcp")
+            expect("+service_down:probe")  # a second alert would arrive earlier
+
+
+@pytest.mark.full
 def test_a_lost_quorum_alerts_although_the_log_never_reaches_the_saved_index():
     with Cluster() as cluster:
         observer = Observer(cluster)
@@ -318,11 +335,11 @@ def test_a_broken_route_sends_one_alert():
         host = observer.add("h1", "host", "services: [{name: shop, port: 1}]\n")
         force(observer.node, site("shop.test", "shop", route("/a", "api"), route("/b", "api")))
         with watch_problems(host) as expect:
-            expect("+route_broken:api")
+            expect("+service_down:api")
             until("the alert is saved", lambda: json.loads((host.dir / "alerts.state").read_text()).get("problems"))
         with watch_problems(host) as expect:
             assert host.cli("announce", "api", free_ports(1)[0]).returncode == 0
-            expect("-route_broken:api")
+            expect("-service_down:api")
 
 
 def test_a_crash_alerts_but_a_deployment_without_downtime_does_not():
@@ -368,14 +385,14 @@ def test_a_declared_site_without_instances_has_not_recovered():
         with watch_problems(control) as expect:
             assert host.cli("announce", "blog", free_ports(1)[0]).returncode == 0
             assert host.cli("announce", "shop", "9", "--check", "tcp").returncode == 0
-            expect("+route_broken:api", "+service_down:shop")
+            expect("+service_down:api", "+service_down:shop")
             assert host.cli("withdraw", "shop").returncode == 0
             host.kill()
             expect("+service_down:blog")  # a false recovery would arrive earlier
             assert control.cli("forget", "blog").returncode == 0
             expect("-service_down:blog")
             assert control.cli("site delete", "shop.test").returncode == 0
-            expect("-route_broken:api", "-service_down:shop")
+            expect("-service_down:api", "-service_down:shop")
 
 
 @pytest.mark.full

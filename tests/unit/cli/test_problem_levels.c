@@ -53,14 +53,3 @@ TEST(test_a_long_pause_between_surveys_does_not_count_as_an_outage)
     hm_problem_levels_advance(&levels, 30000);
     assert_null(hm_problem_levels_find(&levels, "shop"));
 }
-
-TEST(test_a_return_is_remembered_until_the_level_is_gone)
-{
-    HM_LOCAL(hm_problem_levels, levels);
-    run_surveys(&levels, "#######.", 1);
-    assert_false(hm_problem_levels_find(&levels, "shop")->has_returned);
-    run_surveys(&levels, "##.......", 1);
-    assert_true(hm_problem_levels_find(&levels, "shop")->has_returned);
-    run_surveys(&levels, ".....", 3);
-    assert_null(hm_problem_levels_find(&levels, "shop"));
-}

@@ -319,6 +319,12 @@ static void report_errors(void *context, const char *service, json_t *versions)
 
 static void report_problem(void *context, json_t *problem, bool has_started)
 {
+    const struct hm_invocation *invocation = context;
+    struct events_command *own = invocation->own;
+    const char *service = hm_problem_tracking_text(problem, "service");
+    if (own->watches_errors) {
+        hm_error_watch_note_problem(&own->error_watch, service);
+    }
     HM_LOCAL(hm_buf, summary);
     hm_buf_printf(&summary, "%s%s",
                   has_started ? "" : "ended: ", hm_json_text_at(problem, "title"));
@@ -326,8 +332,8 @@ static void report_problem(void *context, json_t *problem, bool has_started)
     json_object_del(shown, "tracking");
     json_auto_t *details =
         json_pack("{s:s, s:O}", "id", hm_problem_tracking_text(problem, "id"), "problem", shown);
-    report_derived(context, has_started ? PROBLEM_STARTED : PROBLEM_ENDED,
-                   hm_problem_tracking_text(problem, "service"), hm_buf_text(&summary), details);
+    report_derived(context, has_started ? PROBLEM_STARTED : PROBLEM_ENDED, service,
+                   hm_buf_text(&summary), details);
 }
 
 static void print_line(const struct hm_event_hosts *hosts, const struct hm_event *event,
@@ -400,15 +406,16 @@ static void poll_watches(struct hm_invocation *invocation)
         own->problem_watch.is_urgent |= hm_outage_watch_poll(&own->outage_watch, client);
         own->may_end = may_end;
     }
-    if (own->watches_errors && own->is_caught_up) {
-        hm_error_watch_poll(&own->error_watch, client, report_errors, invocation);
-    }
     if (own->watches_problems) {
         /* Without a quorum, a restarted node may never reach the cursor. */
         own->problem_watch.is_replaying = !own->is_caught_up && !own->is_failing;
         own->problem_watch.is_urgent |= own->is_failing;
         hm_problem_watch_poll(&own->problem_watch, client, own->may_end, report_problem,
                               invocation);
+    }
+    if (own->watches_errors && own->is_caught_up) {
+        const json_t *problems = own->watches_problems ? own->problem_watch.reported : NULL;
+        hm_error_watch_poll(&own->error_watch, client, problems, report_errors, invocation);
     }
     hm_event_delivery_run(&own->delivery, save_progress, invocation);
     if (own->is_unsaved && hm_now_ms() >= own->save_at) {

@@ -53,9 +53,6 @@ static void advance_level(struct hm_problem_level *problem, hm_ms elapsed_ms)
     } else if (problem->level > 1) {
         problem->level = 1;
     }
-    if (problem->is_present && !problem->was_present) {
-        problem->has_returned = problem->level > 0;
-    }
     problem->was_present = problem->is_present;
     problem->is_present = false;
 }

@@ -13,7 +13,6 @@ struct hm_problem_level {
     hm_ms delay_ms;     /* how long the level takes from 0 to 1 */
     bool is_present;    /* in the current survey */
     bool was_present;   /* in the previous survey */
-    bool has_returned;  /* the problem came back before its level had fallen to 0 */
 };
 
 /* A zeroed struct is valid and empty. */

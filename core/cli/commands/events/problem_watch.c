@@ -11,12 +11,10 @@
 #include <time.h>
 
 /* How long a change must last. Elections, restarts, stalls and first health checks need the longer
- * delay.
- */
-#define START_MS            5000u
-#define SLOW_START_MS       15000u
-#define INTERMITTENT_END_MS 15000u
-#define END_MS              5000u
+ * delay of a start. The delay of an end outlasts the short runs of a crash loop. */
+#define START_MS      5000u
+#define SLOW_START_MS 15000u
+#define END_MS        15000u
 
 /* The pause between surveys is a multiple of this process's CPU time for a survey, so that a large
  * catalog costs no more than a small catalog. Unlike the duration, the CPU time excludes timeouts.
@@ -92,11 +90,9 @@ static void update_levels(struct hm_problem_watch *watch, json_t *listed, hm_ms 
 /* Notes that this survey shows the end of a problem. Returns true if the end has lasted. */
 static bool confirm_end(const struct survey_round *round, const char *id)
 {
-    const struct hm_problem_level *level = hm_problem_levels_find(&round->watch->levels, id);
     const json_t *earlier = json_object_get(round->ending, id);
     hm_ms since = earlier ? (hm_ms)json_integer_value(earlier) : round->started_at;
-    hm_ms delay = level && level->has_returned ? INTERMITTENT_END_MS : END_MS;
-    if (earlier && round->watch->surveyed_at >= since + delay) {
+    if (earlier && round->watch->surveyed_at >= since + END_MS) {
         return true;
     }
     json_object_set_new(round->watch->ending, id, json_integer((json_int_t)since));
