@@ -1,10 +1,11 @@
 /* Fuzzes the file of nginx's routing table. The loaded table must be valid, and must be
  * unchanged after it is written and read back.
  *
- * If the lowest bit of the first byte is set, the checksums are corrected first. */
+ * The first byte has the flags below. */
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "ngx_hivemind/routing/load_balancer.h"
+#include "ngx_hivemind/routing/site_rules.h"
 #include "ngx_hivemind/routing/table_file_format.h"
 
 #include <fcntl.h>
@@ -14,7 +15,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-#define IS_REPAIRED 1u
+#define IS_REPAIRED 1u /* the checksums are corrected first */
+#define IS_CURRENT  2u /* otherwise the file is from release 1.3 */
 
 struct fixture {
     struct hm_table table;
@@ -61,7 +63,8 @@ static void repair_routes(uint8_t *at, size_t left)
 
 static void make_file(unsigned kind, struct hm_bytes bytes, struct hm_buf *out)
 {
-    hm_buf_append(out, "hmtable2\0\0\0\0\0\0\0", 16);
+    hm_buf_append_text(out, kind & IS_CURRENT ? "hmtable3" : "hmtable2");
+    hm_put_u64(out, 0);
     hm_buf_append(out, bytes.data, bytes.size);
     if (kind & IS_REPAIRED) {
         repair_routes(out->data + 16, out->size - 16);
@@ -88,6 +91,28 @@ static void use_service(const struct hm_table *table, const struct hm_route *rou
     }
 }
 
+static bool check_header(void *, const struct hm_response_header *header)
+{
+    HM_ASSERT(header->name.size > 0);
+    HM_ASSERT(!HM_FIND(header->value.data, header->value.size, byte, *byte == '\n'));
+    return true;
+}
+
+/* Looks up the options of each prefix of a site, as a worker does. */
+static void use_site(const struct hm_table *table, const struct hm_route *route)
+{
+    static struct hm_site site;
+    site.name_size = 0; /* clears the cache, because every input has a new table */
+    const struct hm_site_declaration *rules =
+        &hm_site_find(table, HM_ROUTE_VHOST, hm_route_name(route), &site)->declaration;
+    HM_ASSERT(site.has_login == hm_site_has_login(rules));
+    HM_EACH(rules->routes, rules->routes_count, one) {
+        (void)hm_site_find_login(rules, one->prefix);
+        (void)hm_site_find_redirect(rules, one->prefix);
+        (void)hm_site_visit_headers(rules, one->prefix, check_header, NULL);
+    }
+}
+
 /* Checks that every route can be found by name and decoded. Returns the number of routes. */
 static size_t check_routes(const struct hm_table *table, const struct hm_table *other)
 {
@@ -110,6 +135,8 @@ static size_t check_routes(const struct hm_table *table, const struct hm_table *
         (void)hm_route_service(&route);
         if (route.kind == HM_ROUTE_SERVICE) {
             use_service(table, &route);
+        } else if (route.kind == HM_ROUTE_VHOST) {
+            use_site(table, &route);
         }
     }
     return count;
