@@ -7,13 +7,17 @@
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 #include "ngx_hivemind/ngx_http_hivemind_site_options.h"
 
+/* nginx's default limit for a request line is 8k, and the identity provider adds parameters. */
+#define TARGET_BYTES_MAX 6144u
+
 enum stage { STAGE_RUNNING, STAGE_ENDED, STAGE_ADMITTED, STAGE_REFUSED };
 
 /* A check is a cleanup entry of the request's pool, and so survives internal redirects. */
 struct check {
     enum stage stage;
-    struct hm_site_login login; /* a copy in the pool */
-    uint32_t site;              /* the site's number and traits */
+    const struct check *previous; /* of the same request; it has admitted the client */
+    struct hm_site_login login;   /* a copy in the pool */
+    uint32_t site;                /* the site's number and traits */
     unsigned traits;
     const ngx_http_upstream_t *upstream; /* NULL until the check is routed to the login service */
     ngx_int_t status;                    /* for STAGE_REFUSED */
@@ -35,12 +39,29 @@ static struct check *find_check(const ngx_http_request_t *r)
     return NULL;
 }
 
-/* A login service may decide by the name of the site, so a verdict holds for one site only. */
+/* Returns true if the newest check has admitted the client, and that or an earlier check was for
+ * the login. A login service may decide by the name of the site, so a verdict holds for one site
+ * only. */
 static bool is_admitted(const struct check *check, const struct hm_site *site,
                         const struct hm_site_login *login)
 {
-    return check && check->stage == STAGE_ADMITTED && check->site == site->number &&
-           hm_site_login_equal(&check->login, login);
+    for (; check && check->stage == STAGE_ADMITTED; check = check->previous) {
+        if (check->site == site->number && hm_site_login_equal(&check->login, login)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns a login that the request has yet to pass, or NULL. */
+static const struct hm_site_login *find_open_login(const struct check *check,
+                                                   const struct hm_site *site,
+                                                   struct ngx_http_hivemind_logins logins)
+{
+    if (logins.original && !is_admitted(check, site, logins.original)) {
+        return logins.original;
+    }
+    return logins.current && !is_admitted(check, site, logins.current) ? logins.current : NULL;
 }
 
 /* ---- the subrequest ---- */
@@ -58,6 +79,7 @@ static ngx_int_t begin_check(ngx_http_request_t *r, const struct hm_site *site,
                              const struct hm_site_login *login)
 {
     static ngx_str_t location = ngx_string(HM_NGINX_LOGIN_LOCATION);
+    const struct check *previous = find_check(r);
     ngx_pool_cleanup_t *cleanup = ngx_pool_cleanup_add(r->pool, sizeof(struct check));
     ngx_http_request_body_t *no_body = ngx_pcalloc(r->pool, sizeof *no_body);
     if (cleanup == NULL || no_body == NULL) {
@@ -65,6 +87,7 @@ static ngx_int_t begin_check(ngx_http_request_t *r, const struct hm_site *site,
     }
     struct check *check = cleanup->data;
     *check = (struct check){.stage = STAGE_REFUSED,
+                            .previous = previous,
                             .login = *login,
                             .site = site->number,
                             .traits = site->traits,
@@ -151,7 +174,7 @@ static ngx_int_t pass_headers(ngx_http_request_t *r, const struct check *check, 
 }
 
 /* oauth2-proxy rejects a URL outside its --whitelist-domain, so a page of the same site gets only
- * the path and the query. */
+ * the path and the query. If those are too long, the client returns to the site's first page. */
 static ngx_int_t redirect_to_sign_in(ngx_http_request_t *r, struct hm_bytes sign_in)
 {
     HM_LOCAL(hm_buf, target);
@@ -161,7 +184,13 @@ static ngx_int_t redirect_to_sign_in(ngx_http_request_t *r, struct hm_bytes sign
     } else {
         ngx_http_hivemind_write_origin(r, &target);
     }
-    hm_buf_append(&target, r->unparsed_uri.data, r->unparsed_uri.len);
+    struct hm_bytes page = {r->unparsed_uri.data, r->unparsed_uri.len};
+    size_t escapes =
+        ngx_escape_uri(NULL, r->unparsed_uri.data, page.size, NGX_ESCAPE_URI_COMPONENT);
+    if (page.size + 2 * escapes > TARGET_BYTES_MAX) {
+        page = hm_bytes_of_text("/");
+    }
+    hm_buf_append(&target, page.data, page.size);
     hm_buf_printf(&url, "%.*s%crd=", HM_TEXT(sign_in),
                   memchr(sign_in.data, '?', sign_in.size) ? '&' : '?');
     ngx_http_hivemind_write_escaped(hm_buf_view(&target), NGX_ESCAPE_URI_COMPONENT, &url);
@@ -220,23 +249,21 @@ static ngx_int_t apply_answer(ngx_http_request_t *r, const struct check *check)
 /* ---- requests ---- */
 
 bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struct hm_site *site,
-                                        const struct hm_site_login *login)
+                                        struct ngx_http_hivemind_logins logins)
 {
     const struct check *check = find_check(r);
-    if (login) {
-        return is_admitted(check, site, login);
-    }
-    return ngx_http_hivemind_has_trusted_headers(r) && (!check || check->stage == STAGE_ADMITTED);
+    return ngx_http_hivemind_has_trusted_headers(r) && (!check || check->stage == STAGE_ADMITTED) &&
+           !find_open_login(check, site, logins);
 }
 
 ngx_int_t ngx_http_hivemind_require_login(ngx_http_request_t *r, const struct hm_site *site,
-                                          const struct hm_site_login *login)
+                                          struct ngx_http_hivemind_logins logins)
 {
     struct check *check = find_check(r);
     if (r != r->main) { /* for example, a page that includes a protected page */
-        return !login || is_admitted(check, site, login)
-                   ? NGX_OK
-                   : ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_DENIED);
+        return find_open_login(check, site, logins)
+                   ? ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_DENIED)
+                   : NGX_OK;
     }
     if (!ngx_http_hivemind_has_trusted_headers(r) && !ngx_http_hivemind_set_identity(r, NULL)) {
         return NGX_HTTP_INTERNAL_SERVER_ERROR;
@@ -251,7 +278,8 @@ ngx_int_t ngx_http_hivemind_require_login(ngx_http_request_t *r, const struct hm
             return check->status;
         }
     }
-    if (!login || is_admitted(check, site, login)) {
+    const struct hm_site_login *login = find_open_login(check, site, logins);
+    if (!login) {
         return NGX_OK;
     }
     ngx_http_hivemind_bypass_cache(r);

@@ -9,15 +9,22 @@
 
 #pragma GCC visibility push(hidden)
 
-/* Call from the pre-access phase. Removes the identity that the client claims, and enforces `login`
- * of `site`, unless `login` is NULL. Returns NGX_OK if the request may proceed, NGX_AGAIN while the
- * check runs, or an HTTP status. nginx repeats the phase's handler after the check. */
+/* The logins that a request must pass. They can differ after a rewrite or an internal redirect.
+ * NULL stands for no login. */
+struct ngx_http_hivemind_logins {
+    const struct hm_site_login *original; /* of the path that the client sent */
+    const struct hm_site_login *current;
+};
+
+/* Call from the pre-access phase. Removes the identity that the client claims, and enforces the
+ * logins of `site`. Returns NGX_OK if the request may proceed, NGX_AGAIN while a check runs, or an
+ * HTTP status. nginx repeats the phase's handler after each check. */
 ngx_int_t ngx_http_hivemind_require_login(ngx_http_request_t *r, const struct hm_site *site,
-                                          const struct hm_site_login *login);
+                                          struct ngx_http_hivemind_logins logins);
 /* Returns true if ngx_http_hivemind_require_login has let the request proceed with these arguments,
  * and has never refused it. */
 bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struct hm_site *site,
-                                        const struct hm_site_login *login);
+                                        struct ngx_http_hivemind_logins logins);
 
 /* The completion handler of a check. */
 ngx_int_t ngx_http_hivemind_end_login_check(ngx_http_request_t *r, void *data, ngx_int_t result);

@@ -234,9 +234,11 @@ static bool is_error_page(const ngx_http_request_t *r)
 }
 
 /* Checks the path that the client sent, and the path that nginx has normalized or rewritten. The
- * configuration decides which of the two paths the backend receives. Returns as check_path. */
+ * configuration decides which of the two paths the backend receives. Returns as check_path. The
+ * needs may be NULL if the site has no login. */
 static ngx_int_t check_routes(ngx_http_request_t *r, const struct hm_site *site,
-                              struct hm_login_need *need)
+                              struct hm_login_need *original_need,
+                              struct hm_login_need *current_need)
 {
     struct hm_bytes current = {r->uri.data, r->uri.len};
     struct hm_bytes original = {r->unparsed_uri.data, r->unparsed_uri.len};
@@ -246,9 +248,9 @@ static ngx_int_t check_routes(ngx_http_request_t *r, const struct hm_site *site,
     }
     ngx_int_t status = NGX_OK;
     if (r == r->main && !is_error_page(r) && !hm_bytes_equal(original, current)) {
-        status = check_path_forms(r, site, original, need);
+        status = check_path_forms(r, site, original, original_need);
     }
-    return status == NGX_OK ? check_path_forms(r, site, current, need) : status;
+    return status == NGX_OK ? check_path_forms(r, site, current, current_need) : status;
 }
 
 static bool has_byte(ngx_str_t text, u_char byte)
@@ -260,11 +262,14 @@ static bool has_byte(ngx_str_t text, u_char byte)
  * "/health#/../admin" as "/health", so such paths are refused. So is an encoded line break, with
  * which `$uri` in a directive would add the client's own headers to the backend's request. */
 static ngx_int_t check_login_routes(ngx_http_request_t *r, const struct hm_site *site,
-                                    struct hm_login_need *need)
+                                    struct ngx_http_hivemind_logins *logins)
 {
-    ngx_int_t status = check_routes(r, site, need);
+    struct hm_login_need original = {0}, current = {0};
+    ngx_int_t status = check_routes(r, site, &original, &current);
+    *logins = (struct ngx_http_hivemind_logins){original.login, current.login};
+    bool is_ambiguous = original.is_ambiguous || current.is_ambiguous;
     bool is_unsafe = has_byte(r->unparsed_uri, '#') || has_byte(r->uri, CR) || has_byte(r->uri, LF);
-    if (status == NGX_OK && (need->is_ambiguous || is_unsafe || lacks_headers(r))) {
+    if (status == NGX_OK && (is_ambiguous || is_unsafe || lacks_headers(r))) {
         ngx_log_error(
             NGX_LOG_ERR, r->connection->log, 0,
             "hivemind: invalid path: \"%*s\" has a login, so a path cannot contain \"#\" or a "
@@ -276,17 +281,17 @@ static ngx_int_t check_login_routes(ngx_http_request_t *r, const struct hm_site 
 }
 
 /* Returns NGX_OK if the allowlists of a site and its routes allow the request, or an HTTP status.
- * Sets the zeroed `need` to the login that the request must pass too. */
+ * Sets the zeroed `logins` to those that the request must pass too. */
 static inline ngx_int_t check_site(ngx_http_request_t *r, const struct hm_site *site,
-                                   struct hm_login_need *need)
+                                   struct ngx_http_hivemind_logins *logins)
 {
     if (site->is_closed && !admits_client(r, (struct allowlists){.site = site})) {
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_SITE_ALLOWLIST);
     }
     if (site->has_login) {
-        return check_login_routes(r, site, need);
+        return check_login_routes(r, site, logins);
     }
-    return site->declaration.routes_count ? check_routes(r, site, need) : NGX_OK;
+    return site->declaration.routes_count ? check_routes(r, site, NULL, NULL) : NGX_OK;
 }
 
 /* Returns the table entry with the target's rules, or NULL if its site has moved to another
@@ -322,11 +327,11 @@ enum ngx_hivemind_reason ngx_http_hivemind_check_target(ngx_http_request_t *r,
     }
     const struct hm_site *site =
         peer->has_path_route ? site_of_route(r, peer) : site_of_target(&peer->target, peer->value);
-    struct hm_login_need need = {0};
-    if (!site || check_site(r, site, &need) != NGX_OK) {
+    struct ngx_http_hivemind_logins logins = {0};
+    if (!site || check_site(r, site, &logins) != NGX_OK) {
         return NGX_HIVEMIND_SERVICE_ALLOWLIST;
     }
-    if (site->has_login && !ngx_http_hivemind_has_passed_login(r, site, need.login)) {
+    if (site->has_login && !ngx_http_hivemind_has_passed_login(r, site, logins)) {
         ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
                       "hivemind: the request has not passed the login of \"%*s\". Only requests "
                       "with that host name can reach the site",
@@ -379,21 +384,30 @@ static const struct hm_site *site_of_server(ngx_http_request_t *r, const struct 
 
 /* What the sites that a request names require of the request. */
 struct requirements {
-    struct hm_login_need need; /* of the request's own host */
-    bool states_login;         /* one of the sites has the key `login` */
-    size_t host_count;         /* the other hosts in the headers */
+    struct ngx_http_hivemind_logins logins; /* of the request's own host */
+    bool states_login;                      /* one of the sites has the key `login` */
+    size_t host_count;                      /* the other hosts in the headers */
 };
 
+/* Returns true if `login` is NULL, or is one of `logins`, which may be NULL. */
+static bool is_shared(const struct hm_site_login *login,
+                      const struct ngx_http_hivemind_logins *logins)
+{
+    return !login || (logins && (hm_site_login_equal(login, logins->original) ||
+                                 hm_site_login_equal(login, logins->current)));
+}
+
 /* Like check_site, for a site other than the request's host. The login service learns only that
- * host, so the site can have no login but `shared`, which may be NULL. */
+ * host, so the site can have no logins but `shared`, which may be NULL. */
 static inline ngx_int_t check_other_site(ngx_http_request_t *r, const struct hm_site *site,
-                                         const struct hm_site_login *shared,
+                                         const struct ngx_http_hivemind_logins *shared,
                                          struct requirements *requirements)
 {
-    struct hm_login_need need = {0};
-    ngx_int_t status = check_site(r, site, &need);
+    struct ngx_http_hivemind_logins logins = {0};
+    ngx_int_t status = check_site(r, site, &logins);
     requirements->states_login |= site->states_login;
-    if (status == NGX_OK && need.login && !hm_site_login_equal(need.login, shared)) {
+    if (status == NGX_OK && site->has_login &&
+        !(is_shared(logins.original, shared) && is_shared(logins.current, shared))) {
         ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
                       "hivemind: the server or a header of the request names \"%*s\", whose login "
                       "a request for the host \"%V\" cannot pass",
@@ -405,7 +419,8 @@ static inline ngx_int_t check_other_site(ngx_http_request_t *r, const struct hm_
 
 /* Applies check_other_site to `host`, which may have a port. */
 static ngx_int_t check_host(ngx_http_request_t *r, struct hm_bytes host,
-                            const struct hm_site_login *shared, struct requirements *requirements)
+                            const struct ngx_http_hivemind_logins *shared,
+                            struct requirements *requirements)
 {
     const uint8_t *port = host.size ? memchr(host.data, ':', host.size) : NULL;
     struct hm_bytes name = {host.data, port ? (size_t)(port - host.data) : host.size};
@@ -456,8 +471,8 @@ static ngx_int_t check_host_headers(ngx_http_request_t *r, struct requirements *
             while (status == NGX_OK && pop_header_host(key, &value, &host)) {
                 /* A login service may decide by the host name. A login removes the forwarding
                  * headers, but Host can reach the backend. */
-                const struct hm_site_login *shared =
-                    hm_text_is(key, "host") ? NULL : requirements->need.login;
+                const struct ngx_http_hivemind_logins *shared =
+                    hm_text_is(key, "host") ? NULL : &requirements->logins;
                 status = check_host(r, host, shared, requirements);
             }
         }
@@ -469,10 +484,9 @@ static ngx_int_t check_host_headers(ngx_http_request_t *r, struct requirements *
 static ngx_int_t check_access(ngx_http_request_t *r, const struct hm_site *site)
 {
     struct requirements requirements = {.states_login = site->states_login};
-    ngx_int_t status = check_site(r, site, &requirements.need);
+    ngx_int_t status = check_site(r, site, &requirements.logins);
     if (status == NGX_OK) {
-        status =
-            check_other_site(r, site_of_server(r, site), requirements.need.login, &requirements);
+        status = check_other_site(r, site_of_server(r, site), &requirements.logins, &requirements);
     }
     if (status == NGX_OK) {
         status = check_host_headers(r, &requirements);
@@ -480,7 +494,7 @@ static ngx_int_t check_access(ngx_http_request_t *r, const struct hm_site *site)
     /* The session of a client belongs to the target of a redirected name. */
     bool is_redirected = site->target.size && r == r->main;
     if (status == NGX_OK && requirements.states_login && !is_redirected) {
-        status = ngx_http_hivemind_require_login(r, site, requirements.need.login);
+        status = ngx_http_hivemind_require_login(r, site, requirements.logins);
     }
     return status;
 }
