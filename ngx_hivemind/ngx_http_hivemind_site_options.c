@@ -124,6 +124,14 @@ static void remove_header(ngx_http_request_t *r, const char *name)
     }
 }
 
+/* A browser that cached the redirect to a sign-in page would follow it forever. A cached error
+ * would likewise outlast its cause. */
+static bool is_transient(ngx_uint_t status)
+{
+    return status >= NGX_HTTP_SPECIAL_RESPONSE && status != NGX_HTTP_MOVED_PERMANENTLY &&
+           status != NGX_HTTP_NOT_MODIFIED && status != NGX_HTTP_PERMANENT_REDIRECT;
+}
+
 static bool replace_header(void *context, const struct hm_response_header *header)
 {
     ngx_http_request_t *r = context;
@@ -131,6 +139,10 @@ static bool replace_header(void *context, const struct hm_response_header *heade
     const char *value = copy_text(r->pool, header->value);
     if (name == NULL || value == NULL) {
         return false;
+    }
+    if (is_transient(r->headers_out.status) &&
+        (strcasecmp(name, "Cache-Control") == 0 || strcasecmp(name, "Expires") == 0)) {
+        return true;
     }
     remove_header(r, name);
     return header->value.size == 0 || ngx_http_hivemind_add_header(r, name, value);

@@ -53,6 +53,25 @@ static void add_effects(const struct hm_module_ctx *ctx, struct hm_bytes site, j
     }
 }
 
+/* Returns a sign-in page that redirects a browser without a session to itself, or an empty text. */
+static struct hm_bytes find_sign_in_loop(const struct hm_site_declaration *site)
+{
+    const struct hm_site_login *login;
+    for (size_t cursor = 0; (login = hm_site_next_login(site, &cursor));) {
+        struct hm_bytes path = login->sign_in;
+        if (!hm_bytes_has_prefix(path, hm_bytes_of_text("/"))) {
+            continue;
+        }
+        const uint8_t *query = memchr(path.data, '?', path.size);
+        path.size = query ? (size_t)(query - path.data) : path.size;
+        const struct hm_site_login *needed = hm_site_find_login(site, path).login;
+        if (needed && hm_bytes_equal(needed->sign_in, login->sign_in)) {
+            return path;
+        }
+    }
+    return (struct hm_bytes){0};
+}
+
 void hm_login_support_review(const struct hm_module_ctx *ctx, const struct hm_site_batch *batch,
                              json_t *effects, json_t *warnings)
 {
@@ -74,6 +93,13 @@ void hm_login_support_review(const struct hm_module_ctx *ctx, const struct hm_si
                 warnings, json_sprintf("the login of %.*s also closes any nginx upstream with "
                                        "service=%s, including TCP and UDP proxies",
                                        HM_TEXT(planned->name), site->service.text));
+        }
+        struct hm_bytes page = find_sign_in_loop(site);
+        if (page.size && json_array_size(warnings) < WARNINGS_MAX) {
+            json_array_append_new(
+                warnings, json_sprintf("%.*s%.*s is behind its own login, so no browser can sign "
+                                       "in. Add a route to the login service with `login: none`",
+                                       HM_TEXT(planned->name), HM_TEXT(page)));
         }
     }
     if (first.size) {

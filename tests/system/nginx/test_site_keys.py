@@ -217,6 +217,36 @@ def test_no_failure_directive_or_second_name_admits_a_client():
         assert not take_requests("wiki") and not take_requests("blog")
 
 
+def test_a_rewritten_path_must_pass_both_logins():
+    with Sites() as sites:
+        proxy = start_services(sites)
+        proxy.reload_with({"hivemind.d/rewrites.conf": """rewrite ^/admin/out /page; rewrite ^/in /admin; rewrite ^/bob/in /admin;
+            location /admin/front { try_files /none /index.php; }
+            error_page 403 = /denied; location = /denied { proxy_pass http://hivemind_sites$request_uri; }"""})
+        apply(sites.control, site(WIKI, "wiki", route("/admin", login=OPERATORS), route("/bob", login={**OPERATORS, "path": "/check?user=bob"}),
+                                  login=LOGIN))
+        for path in "/admin/out", "/in", "/admin/front":
+            assert proxy.get(WIKI, path, **ALICE) == "403" and not take_requests("wiki"), path
+            assert proxy.get(WIKI, path, Cookie="session=ops") == "200 wiki", path
+            assert [headers.get_all("Remote-User") for _, headers in take_requests("wiki")] == [["ops"]]
+        assert [proxy.get(WIKI, "/bob/in", Cookie=f"session={user}") for user in ("bob", "ops")] == ["403"] * 2
+        assert [proxy.get(WIKI, "/admin?accel=/file", Cookie="session=ops"), proxy.get(WIKI, "/?accel=/admin", **ALICE)] == ["200 wiki", "403"]
+
+
+def test_nothing_keeps_a_browser_from_signing_in():
+    caching = {"Cache-Control": "max-age=3600", "Expires": "Thu, 31 Dec 2037 23:55:55 GMT"}
+    warning = "/sso/start is behind its own login"
+    with Sites() as sites:
+        proxy = start_services(sites)
+        assert warning in apply(sites.control, site(WIKI, "wiki", route("/sso", "sso"), login=LOGIN))
+        assert warning not in apply(sites.control, site(WIKI, "wiki", route("/sso", "sso", login="none"), login=LOGIN, response_headers=caching))
+        for path, user, expected in ("/", "alice", "max-age=3600"), ("/", "", "no-store"), ("/", "500", None), ("/sso/start?rd=/", "", None):
+            proxy.get(WIKI, path, Accept="text/html", Cookie=f"session={user}")
+            assert (proxy.headers["Cache-Control"], "Expires" in proxy.headers) == (expected, user == "alice"), (path, user)
+        _, url = proxy.get(WIKI, f"/page?{'a,' * 3000}", Accept="text/html").split()
+        assert proxy.get(WIKI, url.removeprefix(f"http://{WIKI}")) == "302 /"
+
+
 def test_no_alias_avoids_a_login_that_a_route_inherits():
     with Sites() as sites:
         proxy = start_services(sites)
