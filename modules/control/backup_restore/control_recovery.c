@@ -21,6 +21,7 @@ static const struct argp_option options[] = {
 static const struct argp_option rejoin_options[] = {
     {"config", 'c', "CONFIG", 0,
      "Configuration file of the node, which may be stopped (default: " HM_SETUP_FILE ")"},
+    {"force", 'f', NULL, 0, "Accept a stopped node that knows no other control node"},
     {"yes", 'y', NULL, 0, "Do not ask for confirmation, for use in scripts"},
     {0},
 };
@@ -221,7 +222,7 @@ const struct hm_command hm_command_control_rejoin = {
            "quarantine directory and joins with a new ID. A node that has quorum is never fenced "
            "automatically. If `hivemind status` on such a node reports another control plane, this "
            "command makes the node abandon its own control plane and join the other.\v"
-           "On a stopped node, the command always quarantines the control data, and the node joins "
+           "On a stopped node, the command quarantines the control data, and the node joins "
            "at its next start. Use this during the upgrade from release 1.3.",
     .connects_late = true,
     .options = rejoin_options,

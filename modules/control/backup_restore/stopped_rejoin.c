@@ -1,5 +1,6 @@
 #include "modules/control/backup_restore/stopped_rejoin.h"
 
+#include "core/node/runtime/data_directory.h"
 #include "modules/control/backup_restore/locked_directory.h"
 
 #include <stdio.h>
@@ -10,6 +11,18 @@ static bool has_journal(const struct hm_locked_directory *directory)
 {
     return HM_FIND(directory->files, directory->file_count, file,
                    strncmp(file->name, "journal-", 8) == 0) != NULL;
+}
+
+/* Returns true if the node last knew itself as the only control node. */
+static bool is_only_control_node(const struct hm_locked_directory *directory)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_node_identity identity;
+    const struct hm_disk_file *file = HM_FIND(directory->files, directory->file_count, one,
+                                              strcmp(one->name, HM_NODE_IDENTITY_FILE) == 0);
+    return file && hm_data_get_identity(file->content, &arena, &identity) &&
+           !HM_FIND(identity.controls, identity.controls_count, control,
+                    !hm_addr_equal(&control->addr, &identity.addr));
 }
 
 static bool is_confirmed(const struct hm_node_location *location,
@@ -54,6 +67,14 @@ int hm_rejoin_stopped_node(const struct hm_node_location *location,
     struct hm_buf error = {0};
     enum hm_status status = hm_locked_directory_open(&directory, path, &error);
     if (status == HM_OK && has_journal(&directory)) {
+        if (is_only_control_node(&directory) && !hm_invocation_option(invocation, 'f')) {
+            hm_print_error("cannot rejoin: node %s knows no other control node, so it has the only "
+                           "copy of the control data. To upgrade the node, restore a backup with "
+                           "`hivemind control restore --replace`. If you have restored the cluster "
+                           "on another machine, use --force",
+                           location->name.text);
+            return EXIT_FAILED;
+        }
         if (!is_confirmed(location, invocation)) {
             return EXIT_FAILED;
         }

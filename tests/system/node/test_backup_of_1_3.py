@@ -128,6 +128,18 @@ def test_a_stopped_node_with_a_journal_of_1_3_rejoins():
         until("the node has rejoined", node.start().is_healthy, SETTLE_S)
 
 
+def test_the_only_control_node_rejoins_only_with_force():
+    with Cluster() as cluster:
+        node = cluster.add("c0", free_ports(1)[0], "control", "control: {bootstrap: true}\n").start()
+        until("the node is healthy", node.is_healthy)
+        assert node.stop() == 0
+        rejoin = "control", "rejoin", "--yes", "--config", node.file
+        refused = hivemind(*rejoin)
+        assert refused.returncode == 1 and "knows no other control node" in refused.stderr, refused
+        assert list(node.data.glob("journal-*"))
+        assert hivemind(*rejoin, "--force").returncode == 0 and not list(node.data.glob("journal-*"))
+
+
 @pytest.mark.full
 @pytest.mark.plain
 def test_a_new_backup_of_1_3_has_the_findings_of_the_stored_backup():
