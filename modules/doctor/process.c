@@ -4,6 +4,7 @@
 #include "core/base/release.h"
 #include "core/base/words.h"
 #include "core/local_system/program.h"
+#include "modules/lib/installed_software/nginx_install.h"
 #include "modules/lib/installed_software/package_manager.h"
 
 #include <stdio.h>
@@ -52,6 +53,13 @@ void hm_check_running(struct hm_doctor *doctor)
     if (!*doctor->file && !doctor->pid) {
         if (hm_control_find_nginx(NULL)) {
             return; /* a machine may run only the nginx node */
+        }
+        struct hm_nginx_install nginx;
+        if (hm_nginx_find(&nginx) && nginx.is_member) {
+            hm_doctor_problem(doctor, "the node in nginx is not running, and this machine has no "
+                                      "other node");
+            hm_doctor_fix(doctor, "# start nginx; if nginx is restarting, check again shortly");
+            return;
         }
         hm_doctor_problem(doctor,
                           "no node is set up on this machine: " HM_DOCTOR_FILE " is missing");

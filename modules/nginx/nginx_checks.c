@@ -157,6 +157,8 @@ static void check_nginx_node(struct hm_doctor *doctor, const struct hm_nginx_ins
                           "hivemind doctor --socket /run/hivemind/%s.sock  # checks whether a "
                           "firewall blocks the nginx node's port",
                           hm_doctor_status_field(&node, "name"));
+        } else if (!(node.conditions & (HM_NODE_IS_JOINING | HM_NODE_LACKS_ADDRESS))) {
+            hm_doctor_fix(doctor, "hivemind doctor  # if nginx is restarting, check again shortly");
         } else if (strcmp(doctor->file, HM_SETUP_FILE) == 0) {
             hm_doctor_fix(
                 doctor,

@@ -863,6 +863,15 @@ def test_doctor_examines_a_dev_node_without_a_file():
         assert done.returncode == 0 and "running" in done.stdout, done
 
 
+def test_doctor_suggests_no_setup_while_the_node_in_nginx_is_down(tmp_path):
+    (tmp_path / "nginx.conf").write_text("hivemind { }\nevents { }\n")
+    with contextlib.ExitStack() as stack:
+        subprocess.run(["mount", "--bind", tmp_path, "/etc/nginx"], check=True)
+        stack.callback(subprocess.run, ["umount", "-l", "/etc/nginx"], check=True)
+        done = hivemind("doctor")
+    assert done.returncode == 1 and "the node in nginx is not running" in done.stdout and "hivemind init" not in done.stdout, done
+
+
 def test_doctor_suggests_setup_when_no_node_exists():
     """Where no node is set up; and with a file that is not there."""
     done = hivemind("doctor")
