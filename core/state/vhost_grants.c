@@ -535,14 +535,20 @@ static bool has_claim(const struct hm_claim *claims, uint32_t count, const struc
                        hm_name_equal(&one->owner, &claim->owner));
 }
 
-/* Updates the claims of a host whose instances depend on declarations. Returns true if a claim has
- * stopped waiting. */
-static bool review_host(struct hm_state *state, const struct hm_id *host, struct hm_outcome *out)
+/* What has happened to the claims of the reviewed hosts. */
+struct claim_review {
+    bool has_new_claim;
+    bool has_lost_claim;
+};
+
+/* Updates the claims of a host whose instances depend on declarations. */
+static void review_host(struct hm_state *state, const struct hm_id *host,
+                        struct claim_review *review, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_waiting_claims waiting = hm_waiting_claims_find(&state->view, host, &arena);
     if (waiting.config.size == 0) {
-        return false;
+        return;
     }
     struct hm_claim *listed = NULL;
     uint32_t listed_count =
@@ -553,9 +559,12 @@ static bool review_host(struct hm_state *state, const struct hm_id *host, struct
     const struct hm_claim *held = hm_claims_of(&state->claims, host, &held_count);
     bool has_new_claim =
         HM_FIND(active.claims, active.claims_count, claim, !has_claim(held, held_count, claim));
-    if (!has_new_claim && !HM_FIND(held, held_count, one, hm_claim_waits(&waiting, one))) {
-        return false;
+    bool has_lost_claim = HM_FIND(held, held_count, one, hm_claim_waits(&waiting, one));
+    if (!has_new_claim && !has_lost_claim) {
+        return;
     }
+    review->has_new_claim |= has_new_claim;
+    review->has_lost_claim |= has_lost_claim;
     struct hm_claim *old = hm_arena_alloc(&arena, held_count, sizeof *old);
     for (uint32_t i = 0; i < held_count; i++) {
         old[i] = (struct hm_claim){hm_arena_copy(&arena, held[i].key), held[i].owner};
@@ -567,13 +576,35 @@ static bool review_host(struct hm_state *state, const struct hm_id *host, struct
             hm_state_free_vhost(state, claim->key, out);
         }
     }
-    return has_new_claim;
+}
+
+/* Releases the names that a failed host has left behind, and that its instances may not serve. */
+static void review_failed_host(struct hm_state *state, const struct hm_recent_failure *failure,
+                               struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_failed_host host;
+    if (!hm_shares_read_recent_failure(failure, &arena, &host)) {
+        return;
+    }
+    const struct hm_waiting_claims waiting =
+        hm_waiting_claims_of(&state->view.records, host.state.config, &arena);
+    HM_EACH(waiting.items, waiting.count, listed) {
+        const struct hm_claim *claim = &listed->claim;
+        struct hm_vacant_vhost reserved;
+        if (hm_claim_waits(&waiting, claim) && is_granted(state, claim) &&
+            hm_view_reserved(&state->view, claim->key, &reserved) &&
+            hm_id_equal(&reserved.host, &failure->id)) {
+            hm_state_emit_record(state, HM_SCOPE_RESERVED, claim->key, NULL, out);
+            hm_state_free_vhost(state, claim->key, out);
+        }
+    }
 }
 
 void hm_state_review_claims(struct hm_state *state, struct hm_outcome *out)
 {
     const struct hm_records *records = &state->view.records;
-    bool has_new_claim = false;
+    struct claim_review review = {0};
     /* The release of a name shifts the records, but changes no record of a host. */
     for (size_t position = 0;; position++) {
         struct hm_range hosts = hm_records_range(records, HM_SCOPE_HOSTS);
@@ -583,10 +614,16 @@ void hm_state_review_claims(struct hm_state *state, struct hm_outcome *out)
         }
         struct hm_bytes key = records->items[hosts.first + position]->key;
         if (hm_id_parse((const char *)key.data, key.size, &host)) {
-            has_new_claim |= review_host(state, &host, out);
+            review_host(state, &host, &review, out);
         }
     }
-    if (has_new_claim) {
+    HM_EACH(state->recent_failures, state->recent_failures_count, failure) {
+        review_failed_host(state, failure, out);
+    }
+    if (review.has_new_claim) {
         hm_state_grant_waiting(state, out);
+    }
+    if (review.has_lost_claim) { /* a host learns of a refusal only when it submits its config */
+        hm_state_emit(state, &HM_MSG(user_event, .name = hm_bytes_of_text(HM_NAMES_EVENT)), out);
     }
 }

@@ -9,12 +9,6 @@
 #include <stdio.h>
 #include <string.h>
 
-struct hm_listed_name {
-    struct hm_claim claim;
-    unsigned required; /* the traits that the instance requires */
-    bool is_served;
-};
-
 static int compare_claims(const struct hm_claim *a, const struct hm_claim *b)
 {
     int order = hm_bytes_compare(a->key, b->key);
@@ -38,25 +32,23 @@ static unsigned required_by(const struct hm_service *instance)
                                   : 0;
 }
 
-struct hm_waiting_claims hm_waiting_claims_find(const struct hm_view *view,
-                                                const struct hm_id *host, struct hm_arena *arena)
+struct hm_waiting_claims hm_waiting_claims_of(const struct hm_records *records,
+                                              struct hm_bytes encoded, struct hm_arena *arena)
 {
     struct hm_waiting_claims waiting = {0};
-    struct hm_host_state committed;
     struct hm_host_config config;
-    if (!hm_view_host(view, host, arena, &committed) ||
-        !hm_shares_read_config(committed.config, arena, &config) ||
+    if (!hm_shares_read_config(encoded, arena, &config) ||
         !HM_FIND(config.services, config.services_count, instance, required_by(instance))) {
         return waiting;
     }
-    waiting.config = hm_arena_copy(arena, committed.config);
+    waiting.config = hm_arena_copy(arena, encoded);
     waiting.items = hm_arena_alloc(
         arena, HM_SUM(config.services, config.services_count, one, one->vhosts_count),
         sizeof *waiting.items);
     HM_EACH(config.services, config.services_count, instance) {
         unsigned required = required_by(instance);
         HM_EACH(instance->vhosts, instance->vhosts_count, vhost) {
-            unsigned traits = required ? hm_site_traits_of(&view->records, vhost->name) : 0;
+            unsigned traits = required ? hm_site_traits_of(records, vhost->name) : 0;
             waiting.items[waiting.count++] = (struct hm_listed_name){
                 .claim = {hm_arena_copy(arena, vhost->name), instance->name},
                 .required = required,
@@ -65,6 +57,16 @@ struct hm_waiting_claims hm_waiting_claims_find(const struct hm_view *view,
     }
     HM_SORT(waiting.items, waiting.count, compare_names);
     return waiting;
+}
+
+struct hm_waiting_claims hm_waiting_claims_find(const struct hm_view *view,
+                                                const struct hm_id *host, struct hm_arena *arena)
+{
+    struct hm_host_state committed;
+    if (!hm_view_host(view, host, arena, &committed)) {
+        return (struct hm_waiting_claims){0};
+    }
+    return hm_waiting_claims_of(&view->records, committed.config, arena);
 }
 
 static const char *describe_requirement(unsigned required)

@@ -5,6 +5,13 @@
 
 #include "core/state/view.h"
 
+/* A virtual host of one instance. */
+struct hm_listed_name {
+    struct hm_claim claim;
+    unsigned required; /* the traits that the instance requires */
+    bool is_served;
+};
+
 /* The claims of one host. Points into an arena, and stays valid while the state changes. */
 struct hm_waiting_claims {
     struct hm_bytes config;       /* the encoded config; empty: no instance requires anything */
@@ -12,6 +19,9 @@ struct hm_waiting_claims {
     size_t count;
 };
 
+/* Evaluates an encoded host config against the declarations in `records`. */
+struct hm_waiting_claims hm_waiting_claims_of(const struct hm_records *records,
+                                              struct hm_bytes encoded, struct hm_arena *arena);
 /* Evaluates the committed config of a host against the current declarations. */
 struct hm_waiting_claims hm_waiting_claims_find(const struct hm_view *view,
                                                 const struct hm_id *host, struct hm_arena *arena);

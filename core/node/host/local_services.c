@@ -11,6 +11,7 @@
 #include "core/private_api/host_services.h"
 #include "core/service/host_config.h"
 #include "core/service/service_rules.h"
+#include "core/service/site_selection.h"
 #include "core/state/name_lists.h"
 
 #include <stdio.h>
@@ -139,14 +140,32 @@ static bool apply_name_list(struct hm_node *node, struct hm_bytes list)
     return true;
 }
 
-/* The log may have withdrawn services of the committed version, so only a new version restores
- * them. The response to that version contains the new list. */
+static bool depends_on_declarations(const struct hm_node *node)
+{
+    const struct hm_service *service;
+    for (size_t i = 0; (service = hm_local_services_at(node, i)); i++) {
+        if (service->vhosts_count && hm_tags_required_traits(service->tags, service->tags_count)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An event with this machine's name reports a new name list. The log may have withdrawn services of
+ * the committed version, so only a new version restores them. The response contains the new list.
+ * An event without a name reports that some claims have begun to wait for a declaration. */
 void hm_local_services_on_user_event(struct hm_node *node, const struct hm_user_event *event)
 {
     struct hm_name machine;
-    if (hm_text_is(event->name, HM_NAMES_EVENT) &&
-        hm_name_set(&machine, (const char *)event->data.data, event->data.size) &&
-        hm_name_equal_nocase(&machine, &node->config.name)) {
+    if (!hm_text_is(event->name, HM_NAMES_EVENT)) {
+        return;
+    }
+    if (event->data.size == 0) {
+        if (depends_on_declarations(node)) {
+            node->local_services->committed = (struct hm_version){0}; /* submit again */
+        }
+    } else if (hm_name_set(&machine, (const char *)event->data.data, event->data.size) &&
+               hm_name_equal_nocase(&machine, &node->config.name)) {
         hm_local_services_republish(node);
     }
 }

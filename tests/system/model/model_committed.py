@@ -38,6 +38,7 @@ class Committed:
     undrained: dict = dataclasses.field(default_factory=dict)  # host: those of its registrations that are not drained
     departures: list = dataclasses.field(default_factory=list, compare=False)  # the latest of each name, oldest first
     last_hosts: dict = dataclasses.field(default_factory=dict)  # site: the host that last made it reserved
+    last_announcers: dict = dataclasses.field(default_factory=dict, compare=False)  # site: its instances on that host
 
     def all_instances(self):
         return [instance for instances in self.instances.values() for instance in instances]
@@ -138,6 +139,7 @@ class Committed:
                 if not self.announcers(site):
                     self.reserved[site] = instance.service
                     self.lost[site] = self.last_hosts[site] = host
+                    self.last_announcers[site] = [one for one in instances if site in self.claims_of(one)]
 
     def remove_host(self, host):
         """The host leaves the cluster."""
@@ -167,6 +169,9 @@ class Committed:
             self.declared[site], self.owners[site] = declaration, declaration.service
         for site in self.undeclared(held):
             if not self.announcers(site):
+                self.release(site)
+        for site in [site for site in self.last_hosts if site in self.reserved and site in self.owners]:
+            if not any(site in self.claims_of(instance) for instance in self.last_announcers[site]):
                 self.release(site)
         self.grant_sites(self.all_instances())
         self.update_deployed()

@@ -92,6 +92,13 @@ def shop():
         yield Shop(stack)
 
 
+def test_status_reports_a_claim_that_begins_to_wait(shop):
+    apply(shop.node, site(SHOP, "web", allow="private"))
+    assert shop.change(f"announce web {shop.ports[0]} --vhost {SHOP} --internal") == {}
+    assert shop.node.cli("site delete", SHOP, "--force").returncode == 0
+    until("status has the reason", lambda: f"{SHOP} has no IP allowlist" in shop.node.cli("status").stdout)
+
+
 def test_commands_name_their_losses_under_a_split(shop):
     old, new = shop.ports
     assert shop.change(f"announce web {old} --vhost {SHOP} --tag v1") == {}

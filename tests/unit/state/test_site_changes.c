@@ -201,14 +201,29 @@ TEST(a_claim_follows_the_allowlist_of_its_wildcard)
     assert_int_equal(count_records(&world, HM_SCOPE_VHOST_ALLOWLISTS), 0);
 }
 
-TEST(a_host_that_returns_with_a_waiting_claim_ends_the_grant_of_its_lost_site)
+TEST(the_internal_preview_of_a_failed_host_ends_with_the_allowlist)
 {
     HM_LOCAL(world, world);
     begin_with_previews(&world);
     declare(&world, "*." PREVIEW, "shop", "private");
     assert_true(announce(&world, FIRST, "preview", "a." PREVIEW, "allow=private"));
+    assert_true(announce(&world, SECOND, "preview", "b." PREVIEW, ""));
     fail_host(&world, FIRST);
+    fail_host(&world, SECOND);
+    declare(&world, SHOP, "shop", "any");
+    ASSERT_SITE("a." PREVIEW, "preview", "private");
     assert_int_equal(delete_site(&world, "*." PREVIEW, HM_SITE_DELETE), 0);
+    ASSERT_SITE("a." PREVIEW, ABSENT, ABSENT);
+    ASSERT_SITE("b." PREVIEW, "preview", ABSENT);
+    assert_int_equal(count_records(&world, HM_SCOPE_RESERVED), 1);
+}
+
+TEST(a_host_that_returns_with_a_waiting_claim_ends_the_grant_of_its_lost_site)
+{
+    HM_LOCAL(world, world);
+    begin_with_previews(&world);
+    assert_true(announce(&world, FIRST, "preview", "a." PREVIEW, ""));
+    fail_host(&world, FIRST);
     assert_int_equal(join(&world, FIRST, "h1", "host"), HM_OK);
     assert_false(announce(&world, FIRST, "preview", "a." PREVIEW, "allow=private"));
     ASSERT_SITE("a." PREVIEW, ABSENT, ABSENT);
