@@ -35,6 +35,11 @@ const struct hm_planned_name *hm_site_batch_find(const struct hm_site_batch *bat
     return is_found ? &batch->names[i] : NULL;
 }
 
+bool hm_site_batch_has_wildcard(const struct hm_site_batch *batch)
+{
+    return HM_FIND(batch->names, batch->name_count, planned, !hm_name_is_domain(planned->name));
+}
+
 void hm_site_batch_fini(struct hm_site_batch *batch)
 {
     hm_free(batch->names);

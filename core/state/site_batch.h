@@ -34,4 +34,5 @@ bool hm_site_batch_refuse(struct hm_site_batch *batch, struct hm_site_refusal re
 /* Returns the entry of a name, or NULL. */
 const struct hm_planned_name *hm_site_batch_find(const struct hm_site_batch *batch,
                                                  struct hm_bytes name);
+bool hm_site_batch_has_wildcard(const struct hm_site_batch *batch);
 void hm_site_batch_fini(struct hm_site_batch *batch);

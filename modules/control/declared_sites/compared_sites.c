@@ -196,9 +196,8 @@ static bool changes_rule_2(const struct hm_compared_service *service)
 static void add_undeclared_subjects(struct hm_compared_sites *sites,
                                     const struct hm_site_batch *batch)
 {
-    const struct hm_records *records = sites->records[HM_BEFORE];
-    bool has_wildcard = HM_FIND(batch->names, batch->name_count, planned,
-                                !hm_name_is_domain(planned->name)) != NULL;
+    const struct hm_records *records = sites->records[HM_AFTER];
+    bool has_wildcard = hm_site_batch_has_wildcard(batch);
     if (!has_wildcard && !HM_FIND(sites->services.entries, sites->services.count, entry,
                                   changes_rule_2(entry->value))) {
         return;

@@ -147,6 +147,8 @@ static struct hm_site_location find_witness(const struct pages *pages, enum hm_c
                                             unsigned restrictions)
 {
     HM_LOCAL(hm_buf, path);
+    HM_LOCAL(hm_buf, uncovered);
+    hm_buf_set(&uncovered, subject->path.audience.allow);
     struct hm_site_location witness = {0};
     const struct hm_compared_name *name;
     for (struct name_cursor names = {0}; (name = next_name(pages, side, &names));) {
@@ -155,7 +157,10 @@ static struct hm_site_location find_witness(const struct pages *pages, enum hm_c
             const struct hm_site_location other =
                 hm_compared_sites_locate(pages->sites, name, side, hm_buf_view(&path));
             enum verdict verdict = judge_path(pages, side, subject, &other, restrictions);
-            if (verdict == VERDICT_DISPROOF) {
+            if (side == HM_BEFORE) {
+                hm_audience_cover(&other.path.audience, &subject->path.audience, &uncovered);
+            }
+            if (verdict == VERDICT_DISPROOF || (side == HM_BEFORE && uncovered.size == 0)) {
                 return (struct hm_site_location){0};
             }
             if (verdict != VERDICT_IRRELEVANT && !witness.rules) {
@@ -171,7 +176,7 @@ static struct hm_site_location find_witness(const struct pages *pages, enum hm_c
     return hm_compared_sites_is_exhausted(pages->sites) ? (struct hm_site_location){0} : witness;
 }
 
-/* Returns a path that restricted the page before, unless some path admitted all clients of
+/* Returns a path that restricted the page before, unless its paths together admitted all clients of
  * `subject`; or a path that admits further clients afterward. Returns NULL if there is none. */
 static const struct hm_site_location *search_page(struct pages *pages, enum hm_compared_side side,
                                                   const struct hm_site_location *subject,

@@ -1,5 +1,6 @@
 #include "modules/control/declared_sites/site_paths.h"
 
+#include "core/conf/networks.h"
 #include "core/service/site_settings.h"
 #include "modules/lib/sites/site_file.h"
 
@@ -27,6 +28,23 @@ bool hm_audience_includes_by(const struct hm_audience *audience, const struct hm
 bool hm_audience_includes(const struct hm_audience *audience, const struct hm_audience *other)
 {
     return hm_audience_includes_by(audience, other, HM_RESTRICTION_ALL);
+}
+
+void hm_audience_cover(const struct hm_audience *audience, const struct hm_audience *other,
+                       struct hm_buf *uncovered)
+{
+    if (!hm_audience_includes_by(audience, other, HM_RESTRICTION_LOGIN)) {
+        return;
+    }
+    HM_LOCAL(hm_buf, kept);
+    for (struct hm_bytes rest = hm_buf_view(uncovered); rest.size;) {
+        struct hm_bytes network = hm_networks_take_item(&rest);
+        if (!hm_site_allow_includes(audience->allow, network)) {
+            hm_buf_append_text(&kept, kept.size ? "," : "");
+            hm_buf_append(&kept, network.data, network.size);
+        }
+    }
+    hm_buf_set(uncovered, hm_buf_view(&kept));
 }
 
 void hm_audience_describe(const struct hm_audience *audience, struct hm_buf *out)

@@ -23,6 +23,10 @@ bool hm_audience_includes(const struct hm_audience *audience, const struct hm_au
 /* Likewise, but compares only these kinds of restrictions. */
 bool hm_audience_includes_by(const struct hm_audience *audience, const struct hm_audience *other,
                              unsigned restrictions);
+/* Removes the networks that `audience` admits from `uncovered`, which begins as the allowlist of
+ * `other`. Removes nothing if `audience` requires a login that `other` lacks. */
+void hm_audience_cover(const struct hm_audience *audience, const struct hm_audience *other,
+                       struct hm_buf *uncovered);
 /* Appends a text such as "allow private". Audiences with the same text are equal. */
 void hm_audience_describe(const struct hm_audience *audience, struct hm_buf *out);
 

@@ -236,6 +236,16 @@ TEST(a_route_without_allow_to_a_private_site_is_a_side_effect, set_up, tear_down
     assert_message("- {prefix: \"/docs\", service: wiki, strip: true, allow: [private]}");
 }
 
+TEST(merged_allowlists_give_a_page_no_further_client, set_up, tear_down)
+{
+#define WIKI_ROUTE "routes: [{prefix: /docs, service: wiki, strip: true}]"
+    add_instance("shop", "", "");
+    add_instance("wiki", "", "");
+    (void)change(SITE("a", "wiki", "192.0.2.1", "") SITE("b", "wiki", "192.0.2.2", ""), NULL);
+    ASSERT_CHANGE(SITE("c", "shop", "[192.0.2.1, 192.0.2.2]", WIKI_ROUTE), "");
+    ASSERT_CHANGE(SITE("d", "shop", "[192.0.2.0/30]", WIKI_ROUTE), "side_effect d/docs");
+}
+
 TEST(paths_and_aliases_follow_a_stated_allowlist, set_up, tear_down)
 {
 #define OTHERS \
@@ -319,6 +329,14 @@ TEST(an_internal_preview_is_lost_with_the_allowlist_of_its_wildcard, set_up, tea
     add_instance("shop", "a.dev.example", HM_INTERNAL_TAG);
     (void)change(SITE("*.dev", "previews", "any", ""), NULL);
     assert_message("a.dev.example/ loses its last instance: the instances of shop have --internal");
+}
+
+TEST(a_wildcard_with_an_allowlist_activates_a_waiting_preview, set_up, tear_down)
+{
+    allow_wildcard();
+    add_instance("shop", "a.dev.example", HM_INTERNAL_TAG);
+    ASSERT_CHANGE(SITE("*.dev", "previews", "private", ""), "no_instance *.dev/");
+    assert_message("a.dev.example/: absent => shop / (1 instance, allow private)");
 }
 
 TEST(previews_follow_their_wildcard, set_up, tear_down)
