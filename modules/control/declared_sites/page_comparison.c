@@ -114,23 +114,20 @@ static bool is_stated(const struct hm_site_location *location)
            hm_site_states_audience(&location->rules->site, location->path.path);
 }
 
-enum verdict { VERDICT_IRRELEVANT, VERDICT_EVIDENCE, VERDICT_PROOF, VERDICT_DISPROOF };
+enum verdict { VERDICT_IRRELEVANT, VERDICT_EVIDENCE, VERDICT_PROOF };
 
 /* Judges another path to the page of `subject`. The paths before the change show whether `subject`
  * lifts one of the page's `restrictions`, and the paths afterward whether its own restrictions have
- * a bypass. A path without the login excuses no further path without that login. */
+ * a bypass. */
 static enum verdict judge_path(const struct pages *pages, enum hm_compared_side side,
                                const struct hm_site_location *subject,
                                const struct hm_site_location *other, unsigned restrictions)
 {
     if (side == HM_BEFORE) {
-        if (hm_compared_sites_includes(pages->sites, other, subject)) {
-            bool is_excuse = restrictions != HM_RESTRICTION_LOGIN && !other->path.is_redirected;
-            return is_excuse ? VERDICT_DISPROOF : VERDICT_IRRELEVANT;
-        }
         bool is_kept =
-            restrictions != HM_RESTRICTION_ALL &&
-            hm_audience_includes_by(&other->path.audience, &subject->path.audience, restrictions);
+            hm_compared_sites_includes(pages->sites, other, subject) ||
+            (restrictions != HM_RESTRICTION_ALL &&
+             hm_audience_includes_by(&other->path.audience, &subject->path.audience, restrictions));
         return is_kept ? VERDICT_IRRELEVANT : VERDICT_EVIDENCE;
     }
     bool lacks_login = subject->path.audience.login && !other->path.audience.login;
@@ -147,6 +144,8 @@ static struct hm_site_location find_witness(const struct pages *pages, enum hm_c
                                             unsigned restrictions)
 {
     HM_LOCAL(hm_buf, path);
+    /* A path without the login excuses no further path without that login. */
+    const bool may_excuse = side == HM_BEFORE && restrictions != HM_RESTRICTION_LOGIN;
     HM_LOCAL(hm_buf, uncovered);
     hm_buf_set(&uncovered, subject->path.audience.allow);
     struct hm_site_location witness = {0};
@@ -157,11 +156,11 @@ static struct hm_site_location find_witness(const struct pages *pages, enum hm_c
             const struct hm_site_location other =
                 hm_compared_sites_locate(pages->sites, name, side, hm_buf_view(&path));
             enum verdict verdict = judge_path(pages, side, subject, &other, restrictions);
-            if (side == HM_BEFORE) {
+            if (may_excuse && !other.path.is_redirected) {
                 hm_audience_cover(&other.path.audience, &subject->path.audience, &uncovered);
-            }
-            if (verdict == VERDICT_DISPROOF || (side == HM_BEFORE && uncovered.size == 0)) {
-                return (struct hm_site_location){0};
+                if (uncovered.size == 0) {
+                    return (struct hm_site_location){0};
+                }
             }
             if (verdict != VERDICT_IRRELEVANT && !witness.rules) {
                 struct hm_bytes copy = hm_arena_copy(arena_of(pages), other.path.path);
