@@ -80,6 +80,10 @@ static void respond_result(struct hm_http_call *call, struct hm_site_operation *
         hm_http_refuse_status(call, operation->status, hm_buf_view(&operation->error));
         return;
     }
+    if (operation->verb == HM_SITE_VERB_EXPORT) {
+        hm_http_respond(call, 200, hm_site_file_to_json(&operation->file));
+        return;
+    }
     if (hm_site_verb_is_change(operation->verb)) {
         json_object_set(result, "warnings", operation->warnings);
     }

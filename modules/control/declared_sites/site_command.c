@@ -249,7 +249,7 @@ static int run_export(struct hm_cli *cli)
         return code;
     }
     if (prints_json(cli)) {
-        hm_json_print(json_incref(operation.result));
+        hm_json_print(hm_site_file_to_json(&operation.file));
         return EXIT_OK;
     }
     HM_LOCAL(hm_buf, text);

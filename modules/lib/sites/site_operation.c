@@ -179,7 +179,6 @@ static void use_inventory(struct hm_site_operation *operation)
         break;
     case HM_SITE_VERB_EXPORT:
         hm_site_inventory_export(&operation->inventory, &operation->file);
-        operation->result = hm_site_file_to_json(&operation->file);
         operation->step = HM_SITE_STEP_DONE;
         break;
     case HM_SITE_VERB_APPLY:

@@ -44,7 +44,7 @@ struct hm_site_operation {
     bool requires_force;     /* the error; `result` has the plan and its effects */
     const char *error_place; /* "FILE:LINE" of the refused site, borrowed from `file`; or NULL */
     /* The response that the HTTP API documents, without the warnings. From HM_SITE_STEP_COMMIT on,
-     * the object describes the plan. */
+     * the object describes the plan. An export fills `file` instead. */
     json_t *result;
     json_t *warnings; /* an array of sentences */
 
