@@ -2,6 +2,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/memory.h"
+#include "core/base/search.h"
 #include "core/state/view.h"
 #include "modules/lib/sites/site_file.h"
 
@@ -89,21 +90,6 @@ struct hm_compared_name *hm_compared_sites_name(struct hm_compared_sites *sites,
     }
     loaded->has_new_rules = !are_rules_equal(loaded->rules[HM_BEFORE], loaded->rules[HM_AFTER]);
     return loaded;
-}
-
-struct hm_bytes hm_compared_sites_peek_rules(struct hm_compared_sites *sites, struct hm_bytes name)
-{
-    const struct hm_compared_name *loaded = hm_text_map_find(&sites->names, name);
-    const struct hm_record *record = hm_records_of(sites->records[HM_BEFORE], HM_SCOPE_SITES, name);
-    sites->work++;
-    if (!record || record->value.size == 0 || (loaded && loaded->instance_counts[HM_BEFORE])) {
-        return (struct hm_bytes){0};
-    }
-    /* The name is the first field of the record. */
-    const uint8_t *end = record->value.data + record->value.size;
-    const uint8_t *start = memmem(record->value.data, record->value.size, name.data, name.size);
-    return start ? (struct hm_bytes){start + name.size, (size_t)(end - start) - name.size}
-                 : (struct hm_bytes){0};
 }
 
 static bool is_declared_site(const struct hm_name_rules *rules)
@@ -213,23 +199,74 @@ static void add_undeclared_subjects(struct hm_compared_sites *sites,
     }
 }
 
+/* ---- the other names of the services ---- */
+
+/* Finds declarations. Names are usually requested in the order of their records. */
+struct declaration_cursor {
+    const struct hm_records *records;
+    struct hm_range range;
+    size_t next;
+};
+
+/* Returns the encoded rules of a declared name, without the name itself, or else an empty text.
+ * Names with the same text have the same rules. Nothing is decoded. */
+static struct hm_bytes peek_rules(struct declaration_cursor *cursor, struct hm_bytes name)
+{
+    struct hm_record *const *items = cursor->records->items;
+    const struct hm_range range = cursor->range;
+    if (cursor->next == range.end || !hm_bytes_equal(items[cursor->next]->key, name)) {
+        cursor->next =
+            range.first + HM_SEARCH(range.end - range.first, at,
+                                    hm_bytes_compare(items[range.first + at]->key, name) < 0);
+    }
+    if (cursor->next == range.end || !hm_bytes_equal(items[cursor->next]->key, name)) {
+        return (struct hm_bytes){0};
+    }
+    /* The name is the first field of the record. */
+    const struct hm_bytes value = items[cursor->next++]->value;
+    const uint8_t *start = value.size ? memmem(value.data, value.size, name.data, name.size) : NULL;
+    if (!start) {
+        return (struct hm_bytes){0};
+    }
+    start += name.size;
+    return (struct hm_bytes){start, value.size - (size_t)(start - value.data)};
+}
+
+/* Omits a name that offers the same pages as its predecessor, as sites from a template do. A
+ * subject is listed already, and cannot stand for other names, because its rules change. */
+static void add_other_name(struct hm_compared_sites *sites, struct hm_compared_service *service,
+                           struct declaration_cursor *cursor, struct hm_bytes name)
+{
+    const struct hm_bytes rules = peek_rules(cursor, name);
+    bool is_repeated = rules.size && hm_bytes_equal(rules, service->last_rules);
+    if (!is_repeated && !hm_text_map_find(&sites->names, name)) {
+        HM_APPEND(service->names, service->name_count) = name;
+        service->last_rules = rules;
+    }
+}
+
 /* A wildcard stands for the names that inherit its routes to other services. */
 static void list_names_of_services(struct hm_compared_sites *sites)
 {
     const struct hm_records *records = sites->records[HM_BEFORE];
-    struct hm_range grants = hm_records_range(records, HM_SCOPE_VHOSTS);
+    const struct hm_range declared = hm_records_range(records, HM_SCOPE_SITES);
+    const struct hm_range grants = hm_records_range(records, HM_SCOPE_VHOSTS);
+    struct declaration_cursor cursor = {records, declared, declared.first};
+    struct hm_compared_service *owner = NULL;
     for (size_t i = grants.first; i < grants.end; i++) {
-        struct hm_compared_service *service = find_owner(sites, records->items[i]);
-        if (service) {
-            HM_APPEND(service->names, service->name_count) = records->items[i]->key;
+        const struct hm_record *grant = records->items[i];
+        if (i == grants.first || !hm_bytes_equal(grant->value, records->items[i - 1]->value)) {
+            owner = find_owner(sites, grant);
+        }
+        if (owner) {
+            add_other_name(sites, owner, &cursor, grant->key);
         }
     }
     HM_EACH(sites->services.entries, sites->services.count, entry) {
         struct hm_compared_service *service = entry->value;
         struct hm_range uses = hm_site_uses_of(records, &service->name, HM_SITE_USE_ROUTE);
         for (size_t i = uses.first; i < uses.end; i++) {
-            HM_APPEND(service->names, service->name_count) =
-                hm_site_use_name(records->items[i]->key);
+            add_other_name(sites, service, &cursor, hm_site_use_name(records->items[i]->key));
         }
     }
 }

@@ -49,9 +49,12 @@ struct hm_compared_service {
     bool is_declared[HM_SIDES];
     struct hm_compared_name **subjects; /* those that use the service in either state */
     size_t subject_count;
-    struct hm_bytes *names; /* all that can use the service in either state, possibly repeated */
+    /* The names that can use the service in either state, possibly repeated. One name stands for
+     * consecutive names with the same rules, which the instances without --vhost treat alike. */
+    struct hm_bytes *names;
     size_t name_count;
-    struct hm_text_map groups; /* of struct hm_instance_group */
+    struct hm_bytes last_rules; /* encoded; those of the last name that is no subject */
+    struct hm_text_map groups;  /* of struct hm_instance_group */
 };
 
 struct hm_compared_sites {
@@ -72,9 +75,6 @@ bool hm_compared_sites_is_exhausted(const struct hm_compared_sites *sites);
 /* Returns any lowercase name, and loads the name if necessary. */
 struct hm_compared_name *hm_compared_sites_name(struct hm_compared_sites *sites,
                                                 struct hm_bytes name);
-/* Returns the encoded rules of a declared name that is no subject, without the name itself, or else
- * an empty text. Names with the same text have the same rules. Nothing is decoded. */
-struct hm_bytes hm_compared_sites_peek_rules(struct hm_compared_sites *sites, struct hm_bytes name);
 /* Returns a new array of the subjects that the instances of `group` can serve. */
 struct hm_compared_name **hm_compared_sites_list_subjects(const struct hm_compared_sites *sites,
                                                           const struct hm_compared_service *service,

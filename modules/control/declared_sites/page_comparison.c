@@ -35,36 +35,17 @@ bool hm_path_set_add(struct hm_text_map *set, const struct hm_compared_name *nam
 
 /* ---- all names of the pages ---- */
 
-/* A zeroed struct is at the first name. */
-struct name_cursor {
-    size_t next;
-    struct hm_bytes previous_rules;
-};
-
-/* Returns true if the name offers the same pages as its predecessor, as sites from a template do.
- * Only instances without --vhost treat such names alike. */
-static bool repeats_rules(const struct pages *pages, struct name_cursor *cursor,
-                          struct hm_bytes name)
-{
-    struct hm_bytes rules = hm_compared_sites_peek_rules(pages->sites, name);
-    bool is_repeated = rules.size && hm_bytes_equal(rules, cursor->previous_rules);
-    cursor->previous_rules = rules;
-    return is_repeated;
-}
-
-/* Iterates over the names that the group serves on one side. Returns NULL at the end. */
-static const struct hm_compared_name *
-next_name(const struct pages *pages, enum hm_compared_side side, struct name_cursor *cursor)
+/* Iterates over the names that the group serves on one side. Start with `*cursor` 0. Returns NULL
+ * at the end. */
+static const struct hm_compared_name *next_name(const struct pages *pages,
+                                                enum hm_compared_side side, size_t *cursor)
 {
     const struct hm_instance_scope *scope = &pages->group->scopes[side];
     size_t count = scope->vhost_count ? scope->vhost_count : pages->service->name_count;
-    while (cursor->next < count && !hm_compared_sites_is_exhausted(pages->sites)) {
-        size_t at = cursor->next++;
+    while (*cursor < count && !hm_compared_sites_is_exhausted(pages->sites)) {
+        size_t at = (*cursor)++;
         struct hm_bytes text =
             scope->vhost_count ? scope->vhosts[at].name : pages->service->names[at];
-        if (scope->vhost_count == 0 && repeats_rules(pages, cursor, text)) {
-            continue;
-        }
         const struct hm_compared_name *name = hm_compared_sites_name(pages->sites, text);
         if (hm_instance_group_serves(pages->group, pages->service, name, side)) {
             return name;
@@ -99,7 +80,7 @@ static void add_boundaries(const struct pages *pages, const struct hm_compared_n
 static const struct hm_text_map *find_old_boundaries(struct pages *pages)
 {
     const struct hm_compared_name *name;
-    struct name_cursor cursor = {0};
+    size_t cursor = 0;
     while (!pages->has_boundaries && (name = next_name(pages, HM_BEFORE, &cursor))) {
         add_boundaries(pages, name, HM_BEFORE, &pages->boundaries);
         pages->has_login |= hm_site_has_login(&name->rules[HM_BEFORE]->site);
@@ -150,7 +131,7 @@ static struct hm_site_location find_witness(const struct pages *pages, enum hm_c
     hm_buf_set(&uncovered, subject->path.audience.allow);
     struct hm_site_location witness = {0};
     const struct hm_compared_name *name;
-    for (struct name_cursor names = {0}; (name = next_name(pages, side, &names));) {
+    for (size_t names = 0; (name = next_name(pages, side, &names));) {
         for (size_t paths = 0; hm_site_next_path_to(&name->rules[side]->site, &pages->service->name,
                                                     subject->path.backend_path, &paths, &path);) {
             const struct hm_site_location other =
