@@ -3,6 +3,7 @@
 #include "core/state/allowed_vhosts.h"
 
 #include <stdio.h>
+#include <string.h>
 
 /* ---- names ---- */
 
@@ -97,16 +98,18 @@ struct hm_name hm_site_owner_of(const struct hm_records *records, struct hm_byte
 
 /* ---- services ---- */
 
+static const char *const use_words[] = {[HM_SITE_USE_SITE] = " site ",
+                                        [HM_SITE_USE_REDIRECT] = " redirect ",
+                                        [HM_SITE_USE_ROUTE] = " route ",
+                                        [HM_SITE_USE_LOGIN] = " login ",
+                                        [HM_SITE_USE_EXCLUSIVE] = " exclusive "};
+
 void hm_site_use_write_key(const struct hm_name *service, enum hm_site_use use,
                            struct hm_bytes name, struct hm_buf *out)
 {
-    static const char *const words[] = {[HM_SITE_USE_SITE] = " site ",
-                                        [HM_SITE_USE_REDIRECT] = " redirect ",
-                                        [HM_SITE_USE_ROUTE] = " route ",
-                                        [HM_SITE_USE_LOGIN] = " login "};
     const struct hm_name lower = hm_name_lower(service);
     hm_buf_append_text(out, lower.text);
-    hm_buf_append_text(out, words[use]);
+    hm_buf_append_text(out, use_words[use]);
     hm_buf_append(out, name.data, name.size);
 }
 
@@ -138,9 +141,32 @@ struct hm_name hm_site_use_service(struct hm_bytes key)
 
 struct hm_bytes hm_site_use_name(struct hm_bytes key)
 {
-    (void)hm_text_word(&key);
-    (void)hm_text_word(&key);
-    return hm_text_word(&key);
+    const uint8_t *space = key.size ? memrchr(key.data, ' ', key.size) : NULL;
+    size_t skipped = space ? (size_t)(space + 1 - key.data) : key.size;
+    return (struct hm_bytes){key.data + skipped, key.size - skipped};
+}
+
+const struct hm_record *hm_site_uses_next(const struct hm_records *records, enum hm_site_use use,
+                                          struct hm_range *rest)
+{
+    const struct hm_bytes word = hm_bytes_of_text(use_words[use]);
+    while (rest->first < rest->end) {
+        const struct hm_record *record = records->items[rest->first++];
+        struct hm_bytes prefix = record->key; /* "SERVICE USE " */
+        prefix.size -= hm_site_use_name(prefix).size;
+        if (prefix.size > word.size &&
+            memcmp(prefix.data + prefix.size - word.size, word.data, word.size) == 0) {
+            return record;
+        }
+        /* A service can have thousands of names, so skip them in growing steps. */
+        for (size_t step = 1;
+             rest->first + step <= rest->end &&
+             hm_bytes_has_prefix(records->items[rest->first + step - 1]->key, prefix);
+             step *= 2) {
+            rest->first += step;
+        }
+    }
+    return NULL;
 }
 
 bool hm_declarations_forbid_claim(const struct hm_records *records, const struct hm_claim *claim,

@@ -44,6 +44,7 @@ enum hm_site_use {
     HM_SITE_USE_REDIRECT, /* the service of the redirect's target */
     HM_SITE_USE_ROUTE,    /* also for a login, which selects instances like a route */
     HM_SITE_USE_LOGIN,
+    HM_SITE_USE_EXCLUSIVE, /* only in a backup of release 1.3 */
 };
 
 /* Appends a key of HM_SCOPE_SITE_USES. */
@@ -57,6 +58,10 @@ bool hm_service_is_declared(const struct hm_records *records, const struct hm_na
 /* Return the parts of a key of HM_SCOPE_SITE_USES. An invalid part is empty. */
 struct hm_name hm_site_use_service(struct hm_bytes key);
 struct hm_bytes hm_site_use_name(struct hm_bytes key);
+/* Iterates over the records of one kind of use, for all services. Start with `*rest` as the range
+ * of HM_SCOPE_SITE_USES. Returns NULL at the end. */
+const struct hm_record *hm_site_uses_next(const struct hm_records *records, enum hm_site_use use,
+                                          struct hm_range *rest);
 
 /* Returns true if the claimed name is declared for another service. Then writes the reason, unless
  * `reason` is NULL; its size is HM_REASON_BYTES. */

@@ -55,10 +55,15 @@ void hm_outage_rules_apply_sites(struct hm_state *state, const struct hm_change 
                                  size_t count, struct hm_outcome *out)
 {
     HM_LOCAL(hm_change_batch, batch);
+    HM_LOCAL(hm_records, updated); /* one empty record for each service */
     HM_EACH(changes, count, change) {
         if (hm_name_is(&change->scope, HM_SCOPE_SITE_USES)) {
             const struct hm_name service = hm_site_use_service(change->key);
-            update_deployed(state, &service, &batch);
+            if (!hm_records_find(&updated, &change->scope, hm_name_bytes(&service))) {
+                hm_records_load(&updated,
+                                &(struct hm_record){change->scope, hm_name_bytes(&service)});
+                update_deployed(state, &service, &batch);
+            }
         } else if (hm_name_is(&change->scope, HM_SCOPE_SITES)) {
             hm_change_batch_delete(
                 &batch, hm_records_of(&state->view.records, HM_SCOPE_EXPIRED_SITES, change->key));

@@ -30,18 +30,6 @@ static bool is_wildcard(struct hm_bytes name)
     return hm_bytes_has_prefix(name, hm_bytes_of_text("*."));
 }
 
-/* Returns the site's name if `key` belongs to a record for the use of a login service, and
- * otherwise an empty text. */
-static struct hm_bytes site_of_login_use(struct hm_bytes key)
-{
-    HM_LOCAL(hm_buf, prefix);
-    const struct hm_name service = hm_site_use_service(key);
-    hm_site_use_write_key(&service, HM_SITE_USE_LOGIN, hm_bytes_of_text(""), &prefix);
-    return hm_bytes_has_prefix(key, hm_buf_view(&prefix))
-               ? (struct hm_bytes){key.data + prefix.size, key.size - prefix.size}
-               : (struct hm_bytes){0};
-}
-
 void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
                                     const struct hm_change_note *note)
 {
@@ -56,7 +44,7 @@ void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
     } else if (hm_name_is(&note->scope, HM_SCOPE_SITE_USES)) {
         struct hm_name service = hm_site_use_service(note->key);
         add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&service));
-        builder->all |= site_of_login_use(note->key).size > 0; /* see load_logins */
+        add_name(builder, HM_ROUTE_VHOST, hm_site_use_name(note->key)); /* see load_logins */
     } else if (hm_name_is(&note->scope, HM_SCOPE_SPLITS)) {
         add_name(builder, HM_ROUTE_SERVICE, note->key);
     } else if (note->kind == HM_CHANGE_ALL) {
@@ -182,7 +170,6 @@ struct batch {
     bool has_declarations;
     bool has_wildcards; /* among the declarations */
     struct declaration_cache *cache;
-    struct hm_route_keys trusting; /* the services that receive an identity from a login */
 };
 
 static bool find_declaration(const void *context, struct hm_bytes name, struct hm_arena *,
@@ -429,27 +416,27 @@ static void add_trusting_service(struct batch *batch, const struct hm_site_decla
     const struct hm_name *service = hm_site_service_of(site, hm_site_find_route(site, path));
     if (hm_site_options_login(hm_site_find_options(site, path, HM_SITE_OPTION_LOGIN)) &&
         hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(service))) {
-        hm_route_keys_add(&batch->trusting, &key);
+        hm_route_keys_add(&batch->builder->trusting, &key);
     }
 }
 
-/* Fills `trusting` if a site may be due. A change of a site with a login can affect every other
- * site, so such a change marks all routes as outdated. */
+/* Updates `trusting` if a site may have changed. A change of that set can affect every other site.
+ */
 static void load_logins(struct batch *batch)
 {
     struct hm_route_builder *builder = batch->builder;
-    if (!builder->all && builder->failed.count == 0 &&
-        !HM_FIND(builder->outdated.items, builder->outdated.count, key,
-                 key->kind == HM_ROUTE_VHOST)) {
+    if (!builder->all && !HM_FIND(builder->outdated.items, builder->outdated.count, key,
+                                  key->kind == HM_ROUTE_VHOST)) {
         return;
     }
+    struct hm_route_keys previous = builder->trusting;
+    builder->trusting = (struct hm_route_keys){0};
     const struct hm_records *records = &batch->view->records;
-    const struct hm_range uses = hm_records_range(records, HM_SCOPE_SITE_USES);
-    for (size_t i = uses.first; i < uses.end; i++) {
-        const struct hm_bytes name = site_of_login_use(records->items[i]->key);
+    struct hm_range uses = hm_records_range(records, HM_SCOPE_SITE_USES);
+    const struct hm_record *use;
+    while ((use = hm_site_uses_next(records, HM_SITE_USE_LOGIN, &uses))) {
         struct hm_declared_name declared;
-        struct hm_route_key key;
-        if (name.size == 0 || !find_declaration(batch, name, NULL, &declared)) {
+        if (!find_declaration(batch, hm_site_use_name(use->key), NULL, &declared)) {
             continue;
         }
         batch->work += ROUTE_WORK;
@@ -457,17 +444,19 @@ static void load_logins(struct batch *batch)
         HM_EACH(declared.site.routes, declared.site.routes_count, route) {
             add_trusting_service(batch, &declared.site, route->prefix);
         }
-        builder->all |= hm_route_key_set(&key, HM_ROUTE_VHOST, name) &&
-                        hm_route_keys_find(&builder->outdated, &key) != HM_INDEX_END;
     }
+    builder->all |= previous.count != builder->trusting.count ||
+                    HM_FIND(previous.items, previous.count, key,
+                            hm_route_keys_find(&builder->trusting, key) == HM_INDEX_END);
+    hm_route_keys_fini(&previous);
 }
 
 static bool is_trusting(const struct batch *batch, const struct hm_name *service)
 {
     struct hm_route_key key;
-    return batch->trusting.count &&
-           hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(service)) &&
-           hm_route_keys_find(&batch->trusting, &key) != HM_INDEX_END;
+    const struct hm_route_keys *trusting = &batch->builder->trusting;
+    return trusting->count && hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(service)) &&
+           hm_route_keys_find(trusting, &key) != HM_INDEX_END;
 }
 
 static bool reaches_trusting_service(const struct batch *batch,
@@ -648,7 +637,6 @@ size_t hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writ
     builder->pause_until_us =
         hm_max(builder->pause_until_us, now * 1000) + batch.work * PAUSE_US_PER_WORK;
     prune_refusals(builder);
-    hm_route_keys_fini(&batch.trusting);
     hm_arena_fini(&cache.arena);
     return batch.work;
 }
@@ -681,6 +669,7 @@ void hm_route_builder_fini(struct hm_route_builder *builder)
 {
     hm_route_keys_fini(&builder->outdated);
     hm_route_keys_fini(&builder->failed);
+    hm_route_keys_fini(&builder->trusting);
     hm_route_keys_fini(&builder->refusing);
     hm_free(builder->refused_hosts);
     *builder = (struct hm_route_builder){0};

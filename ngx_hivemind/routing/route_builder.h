@@ -16,6 +16,7 @@
 struct hm_route_builder {
     struct hm_route_keys outdated; /* the catalog has changed; oldest first */
     struct hm_route_keys failed;   /* the table was full */
+    struct hm_route_keys trusting; /* services that receive an identity from a login */
     struct hm_route_keys refusing; /* services that have had an address local to this machine */
     struct hm_name *refused_hosts; /* for each of `refusing`: such a host, or an empty name */
     bool all;                      /* every route may be outdated */

@@ -18,8 +18,6 @@
 #define PUBLIC_RULE HM_ALLOW_TAG HM_ALLOW_ANY
 /* The prefix of a retained rule that no longer applies. */
 #define ENDED_RULE "ended "
-/* The middle of the key "SERVICE exclusive SITE" in HM_SCOPE_SITE_USES. */
-#define EXCLUSIVE_USE " exclusive "
 
 struct instance {
     const struct hm_service *service;
@@ -126,13 +124,8 @@ static void check_tags(struct search *search, const struct instance *instance)
 
 static bool is_exclusive(const struct hm_records *records, const struct hm_name *service)
 {
-    HM_LOCAL(hm_buf, prefix);
-    const struct hm_name scope = hm_name_of(HM_SCOPE_SITE_USES);
-    const struct hm_name lower = hm_name_lower(service);
-    hm_buf_printf(&prefix, "%s" EXCLUSIVE_USE, lower.text);
-    size_t next = hm_records_after(records, &scope, hm_buf_view(&prefix));
-    return next < hm_records_range(records, HM_SCOPE_SITE_USES).end &&
-           hm_bytes_has_prefix(records->items[next]->key, hm_buf_view(&prefix));
+    const struct hm_range marks = hm_site_uses_of(records, service, HM_SITE_USE_EXCLUSIVE);
+    return marks.first < marks.end;
 }
 
 static void check_exclusive(struct search *search, const struct instance *instance)

@@ -111,18 +111,8 @@ void hm_login_support_on_request(struct hm_module_ctx *ctx, const struct hm_role
 {
     HM_LOCAL(hm_buf, nodes);
     const struct hm_records *records = hm_module_records(ctx);
-    const struct hm_range uses = hm_records_range(records, HM_SCOPE_SITE_USES);
-    struct hm_name checked = {0};
-    bool has_login = false;
-    for (size_t i = uses.first; i < uses.end && !has_login; i++) {
-        const struct hm_name service = hm_site_use_service(records->items[i]->key);
-        if (!hm_name_equal(&service, &checked)) {
-            const struct hm_range logins = hm_site_uses_of(records, &service, HM_SITE_USE_LOGIN);
-            has_login = logins.first < logins.end;
-            checked = service;
-        }
-    }
-    if (has_login) {
+    struct hm_range uses = hm_records_range(records, HM_SCOPE_SITE_USES);
+    if (hm_site_uses_next(records, HM_SITE_USE_LOGIN, &uses)) {
         list_unprepared_nodes(ctx, &nodes);
     }
     hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&nodes)});

@@ -94,6 +94,38 @@ TEST(a_change_among_many_sites_rebuilds_two_routes)
     assert_true(is_closed(&proxy, HM_ROUTE_VHOST, SHOP));
 }
 
+static void declare_with_login(struct world *world, const char *networks)
+{
+    struct hm_site_change change = declaration_of(world, SHOP, "shop", networks);
+    change.site.options = (struct hm_site_options){
+        .states_login = true, .login = {hm_name_of("sso"), hm_bytes_of_text("/check")}};
+    assert_int_equal(change_site(world, change), 0);
+}
+
+static bool removes_identity(struct proxy *proxy, const char *name)
+{
+    (void)is_closed(proxy, HM_ROUTE_VHOST, name);
+    return proxy->site.declaration.options.states_login;
+}
+
+TEST(only_the_first_and_last_login_of_a_service_rebuild_its_other_sites)
+{
+    HM_LOCAL(proxy, proxy);
+    struct world *world = start_proxy(&proxy);
+    declare_with_login(world, "any");
+    publish(&proxy);
+    declare_with_login(world, "10.0.0.1");
+    size_t work = publish(&proxy);
+    declare(world, WWW, "shop", "any");
+    assert_true(removes_identity(&proxy, WWW));
+    declare_with_login(world, "10.0.0.2");
+    assert_int_equal(publish(&proxy), work);
+    declare(world, SHOP, "shop", "any");
+    assert_false(removes_identity(&proxy, WWW));
+    declare_with_login(world, "any");
+    assert_true(removes_identity(&proxy, WWW));
+}
+
 TEST(a_service_has_the_allowlists_of_its_sites)
 {
     HM_LOCAL(proxy, proxy);
