@@ -88,6 +88,13 @@ def test_filters_and_signed_zones_take_precedence():
               lambda: lookup(server, "nas.signed.internal", A, source="127.0.0.1") == (NXDOMAIN, []))
 
 
+def test_the_configuration_of_release_1_3_is_accepted():
+    with Cluster() as cluster:
+        node, _, path = start_server(cluster, f"10.0.0.1 {NAS}\n")
+        node.file.write_text(node.text.replace(f"hosts: {{file: {path}}}", f"plugin: {{name: hosts, settings: {{file: {path}}}}}"))
+        assert "plugin:" in node.file.read_text() and hivemind("check-config", node.file).returncode == 0
+
+
 def test_a_reload_interrupts_no_query():
     with Cluster() as cluster:
         node, server, path = start_server(cluster, f"10.0.0.1 {NAS}\n")
