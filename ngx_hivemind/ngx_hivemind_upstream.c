@@ -18,6 +18,10 @@
  * and 3 s) or keepalive probes (one per second). */
 #define SILENT_RETRANSMITS 4
 #define SILENT_PROBES      3
+/* The largest value of TCP_KEEPCNT. The probes only observe, and must not end a connection. */
+#define KEEPALIVE_PROBES_MAX 127
+/* The marks of machines that have stalled together end within this time of each other. */
+#define MARK_SKEW_MS 2000
 
 #define ADDRESS_CACHE_SIZE 1024u /* size of the worker's cache of formatted addresses */
 
@@ -285,11 +289,12 @@ static bool is_silent(struct ngx_hivemind_peer *peer, ngx_connection_t *connecti
 {
     struct tcp_info info;
     socklen_t size = sizeof info;
-    const int on = 1, second = 1;
+    const int on = 1, second = 1, probes = KEEPALIVE_PROBES_MAX;
     if (!peer->has_keepalive) {
         peer->has_keepalive = true;
         (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_KEEPIDLE, &second, sizeof second);
         (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_KEEPINTVL, &second, sizeof second);
+        (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
         (void)setsockopt(connection->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
         /* So that `keepalive` does not reuse the connection. */
         connection->requests = NGX_MAX_INT32_VALUE;
@@ -319,12 +324,15 @@ static bool has_passing(const struct ngx_hivemind_peer *peer)
 
 /* Returns true if close=failing should abort the attempt. While no endpoint passes, the check
  * itself may be wrong, so in-flight requests stay on failing endpoints, just as new requests go
- * there. An unresponsive host may only be stalling. */
+ * there. An unresponsive host may only be stalling, which is_lost decides; but a UDP session has no
+ * connection that could show a loss. */
 static bool is_out_of_rotation(const struct ngx_hivemind_peer *peer)
 {
+    if (peer->endpoint_status == HM_BALANCE_UNRESPONSIVE && peer->pc->type != SOCK_DGRAM) {
+        return false;
+    }
     return peer->endpoint_status == HM_BALANCE_GONE ||
-           (peer->endpoint_status >= HM_BALANCE_FAILING &&
-            peer->endpoint_status != HM_BALANCE_UNRESPONSIVE && has_passing(peer));
+           (peer->endpoint_status >= HM_BALANCE_FAILING && has_passing(peer));
 }
 
 /* Returns true if the cluster has found that the endpoint or its host does not respond. An endpoint
@@ -362,11 +370,18 @@ static bool should_move(struct ngx_hivemind_peer *peer, bool is_late)
  * machine that may only be stalling keeps its connections unless another endpoint passes. */
 static bool is_lost(struct ngx_hivemind_peer *peer, bool is_late)
 {
-    if (peer->endpoint_status < HM_BALANCE_UNRESPONSIVE ||
-        !(is_late || is_silent(peer, peer->pc->connection))) {
+    if (peer->endpoint_status < HM_BALANCE_UNRESPONSIVE) {
         return false;
     }
-    return peer->endpoint_status != HM_BALANCE_UNRESPONSIVE || has_passing(peer);
+    if (peer->endpoint_status == HM_BALANCE_UNRESPONSIVE) {
+        if (!has_passing(peer)) {
+            peer->kept_until = ngx_current_msec + MARK_SKEW_MS;
+        }
+        if (ngx_current_msec < peer->kept_until) {
+            return false;
+        }
+    }
+    return is_late || is_silent(peer, peer->pc->connection);
 }
 
 void ngx_hivemind_check_attempt(struct ngx_hivemind_peer *peer, bool is_connected, bool reads)

@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import select
 import subprocess
 import sys
 import threading
@@ -192,3 +193,23 @@ def test_requests_leave_a_marked_machine_only_for_a_passing_instance(nginx, mach
     expect({person.answer for person in (staying, first, *later)}, {(200, "ill")})
     until("the sessions have ended", lambda: not any(session.is_open() for session in sessions))
     assert all(session.got.endswith(b"ill") for session in sessions)
+
+
+@pytest.mark.full
+def test_sessions_outlast_a_long_stall_of_all_instances(nginx, machines):
+    """The machines of a rack return together, but their marks end one after the other."""
+    well, ill = machines
+    expect(nginx.feed(ill.endpoint("ill")), "ok")
+    sessions = [Session(nginx, "ill", b"GET /wait HTTP/1.0\r\n\r\n") for _ in range(2)]
+    until("the sessions have arrived", lambda: ill.query("/count") == "2")
+    ill.cut()
+    sessions[0].socket.sendall(b"unacknowledged")
+    expect(nginx.feed(ill.endpoint("ill", "marked"), well.endpoint("ill", "marked")), "ok")
+    closed, _, _ = select.select([session.socket for session in sessions], [], [], 13)
+    assert not closed, "by default, the kernel ends a connection after nine keepalive probes"
+    returned = time.monotonic()
+    expect(nginx.feed(ill.endpoint("ill", "marked"), well.endpoint("ill")), "ok")
+    until("a session has ended", lambda: not all(session.is_open() for session in sessions))
+    assert time.monotonic() - returned > 1, "the second mark had no time to end"
+    until("both sessions have ended", lambda: not any(session.is_open() for session in sessions))
+    ill.heal()

@@ -172,6 +172,22 @@ def test_udp_sessions_avoid_refusing_instances(nginx):
     until("a client that never pauses comes to the other one", moved)
 
 
+def test_close_failing_ends_udp_sessions_on_a_marked_host(nginx):
+    one, two = Server(), Server()
+    nginx.feed(db(one.port))
+    session = Session(nginx, "udp")
+    expect(session.port(), one.port)
+    nginx.feed(db(one.port, "marked"), db(two.port))
+    session.socket.settimeout(0.2)
+
+    def moved():
+        with contextlib.suppress(TimeoutError):
+            return session.query() == two.port
+        return False
+
+    until("the client reaches the passing instance", moved)
+
+
 def test_the_documented_syslog_server_handles_many_source_ports(nginx):
     """The manual's server, for senders that take a new port for each line, as `logger` does."""
     port, = free_ports(1)
