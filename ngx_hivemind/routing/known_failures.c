@@ -173,6 +173,32 @@ void hm_balance_note_outage(struct hm_failure_cache *known, uint64_t hash, hm_ms
     service->lost_at = service->mark.used_at = now;
 }
 
+bool hm_balance_should_wait(const struct hm_balance *balance,
+                            const struct hm_balance_target *target,
+                            const struct hm_balance_tries *tries, hm_ms now)
+{
+    struct hm_balance_service *service =
+        hm_failure_cache_service(balance->known, tries->service, false);
+    return tries->service && service && target->wait_ms &&
+           (service->lost_at == 0 || hm_elapsed_ms(service->lost_at, now) < target->wait_ms);
+}
+
+bool hm_balance_should_wake(struct hm_balance *balance, const struct hm_table *table,
+                            const struct hm_balance_target *target, struct hm_balance_tries *tries,
+                            hm_ms now)
+{
+    *tries = (struct hm_balance_tries){.service = tries->service};
+    tries->may_retest = hm_balance_has_more(balance, table, target, tries, now);
+    struct hm_balance_service *service =
+        hm_failure_cache_service(balance->known, tries->service, true);
+    if (tries->may_retest) {
+        service->tested_at = now; /* the other requests wait for the outcome of this test */
+    } else if (service->lost_at == 0) {
+        service->lost_at = now;
+    }
+    return tries->may_retest || !hm_balance_should_wait(balance, target, tries, now);
+}
+
 void hm_balance_changed(struct hm_failure_cache *known, uint64_t hash,
                         const struct hm_route *before, const struct hm_route *after, hm_ms now)
 {

@@ -17,6 +17,8 @@
 #define SEARCH_STEPS_MAX 1024u
 /* The leader marks a silent host within this time after a connection attempt was found slow. */
 #define MARK_DELAY_MS 3000u
+/* Limit of the search for a stalling endpoint, which each request to a failing service repeats. */
+#define STALLING_STEPS_MAX 32u
 
 /* The endpoints of one group and tier that a step considers. A virtual host needs two runs: the
  * endpoints that claim it, and the endpoints that claim no virtual host. */
@@ -56,6 +58,7 @@ struct choice {
     struct hm_balance_service *known;
     hm_ms now;
     enum failure_mark worst; /* the worst mark that a chosen endpoint may have */
+    bool has_stalling;       /* see has_stalling_endpoint */
     /* The result. */
     struct hm_table_endpoint endpoint;
     bool has_alternative; /* another endpoint is not marked down */
@@ -110,11 +113,13 @@ static bool is_tried(const struct choice *choice, const struct hm_addr *addr)
            NULL;
 }
 
-/* A requested tag does not override health checks: a failing endpoint is the last resort only if
- * the whole service has no passing endpoint. */
-static bool fails_despite_tag(const struct choice *choice, const struct hm_table_endpoint *endpoint)
+/* Returns true if a failing endpoint is not even a last resort. A requested tag does not override
+ * health checks while the service has a passing endpoint. An endpoint whose check reports an error
+ * is worse than a stalling endpoint. */
+static bool is_failure_final(const struct choice *choice, const struct hm_table_endpoint *endpoint)
 {
-    return endpoint->failing && choice->target->tag && choice->service.counts[HM_TABLE_PASSING];
+    return (choice->target->tag && choice->service.counts[HM_TABLE_PASSING]) ||
+           (choice->has_stalling && !endpoint->is_timed_out);
 }
 
 /* Returns true if the endpoint is not eligible for this request. */
@@ -122,8 +127,8 @@ static inline bool is_ineligible(const struct choice *choice,
                                  const struct hm_table_endpoint *endpoint)
 {
     return (choice->site && !hm_endpoint_serves(endpoint, choice->site, choice->target->traits)) ||
-           fails_despite_tag(choice, endpoint) || is_tried(choice, &endpoint->addr) ||
-           is_dead(choice, &endpoint->addr);
+           (endpoint->failing && is_failure_final(choice, endpoint)) ||
+           is_tried(choice, &endpoint->addr) || is_dead(choice, &endpoint->addr);
 }
 
 /* Returns true if the endpoint belongs to one of the first `group_count` groups. */
@@ -510,8 +515,53 @@ static bool choose_unhealthy_sticky(struct choice *choice)
     return choose_by_cookies(choice, LAST_RESORT);
 }
 
+/* Returns true if the endpoint may be on a machine that only stalls, so that its connection is
+ * worth waiting for. The removal of the host ends that wait. Without a mark, the wait is brief,
+ * because no removal may follow. */
+static bool may_be_stalling(const struct choice *choice, const struct hm_table_endpoint *endpoint)
+{
+    const struct hm_balance_failures *failures = fatal_failures_of(choice, &endpoint->addr);
+    if (endpoint->is_unresponsive || endpoint->removed) {
+        return endpoint->is_unresponsive;
+    }
+    return failures
+               ? failures->silent && hm_elapsed_ms(failures->first_at, choice->now) < MARK_DELAY_MS
+               : endpoint->state == HM_TABLE_SUSPECT;
+}
+
+static bool may_wait(const struct choice *choice)
+{
+    return hm_elapsed_ms(choice->known->lost_at, choice->now) < choice->target->wait_ms;
+}
+
+/* Returns true if the request can use or await an endpoint of the tier that passes its check, but
+ * may be stalling. */
+static bool has_stalling_endpoint(struct choice choice, enum hm_tier tier)
+{
+    const struct hm_balance_tries none = {0};
+    if (may_wait(&choice)) {
+        choice.tries = &none;
+    }
+    choice.worst = SILENT;
+    for (uint32_t group = 0; group < choice.group_count; group++) {
+        struct candidates candidates;
+        find_candidates(&choice, group, tier, &candidates);
+        uint32_t count = candidates.count <= STALLING_STEPS_MAX ? candidates.count : 0;
+        for (uint32_t at = 0; at < count; at++) {
+            struct hm_table_endpoint endpoint;
+            if (read_eligible(&choice, &candidates, number_of(&candidates, at), &endpoint) &&
+                !endpoint.failing && may_be_stalling(&choice, &endpoint)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static bool choose_suspect(struct choice *choice)
 {
+    choice->has_stalling = has_stalling_endpoint(*choice, HM_TIER_PASSING) ||
+                           has_stalling_endpoint(*choice, HM_TIER_SUSPECT);
     return choose_by_method(choice, 0, choice->group_count, HM_TIER_SUSPECT);
 }
 
@@ -532,27 +582,12 @@ static bool has_others(const struct choice *choice)
     return choose_any(&next, HM_TIER_SUSPECT);
 }
 
-/* Returns true if the chosen silent endpoint may be on a machine that only stalls, so that its
- * connection is worth waiting for. The removal of the host ends that wait. A suspicion counts only
- * briefly, because no removal follows without a quorum. */
-static bool may_be_stalling(const struct choice *choice)
-{
-    const struct hm_table_endpoint *endpoint = &choice->endpoint;
-    const struct hm_balance_failures *failures = fatal_failures_of(choice, &endpoint->addr);
-    bool is_suspected =
-        endpoint->state == HM_TABLE_SUSPECT && !endpoint->failing && !endpoint->removed;
-    return endpoint->is_unresponsive ||
-           (is_suspected && failures &&
-            hm_elapsed_ms(failures->first_at, choice->now) < MARK_DELAY_MS);
-}
-
 /* Chooses an endpoint that is marked down, so that the request tests whether the endpoint is back.
  * Endpoints that refuse connections come first, because a silent endpoint costs a timeout. */
 static bool choose_probe(struct choice *choice)
 {
     const struct hm_balance_service *known = choice->known;
-    bool may_wait = hm_elapsed_ms(known->lost_at, choice->now) < choice->target->wait_ms;
-    bool waits_for_other_probe = may_wait && !choice->tries->may_retest &&
+    bool waits_for_other_probe = may_wait(choice) && !choice->tries->may_retest &&
                                  hm_elapsed_ms(known->tested_at, choice->now) < HM_BALANCE_TEST_MS;
     if (waits_for_other_probe) {
         return false;
@@ -566,7 +601,7 @@ static bool choose_probe(struct choice *choice)
         return false;
     }
     return hm_elapsed_ms(known->probed_at, choice->now) >= HM_BALANCE_PROBE_MS ||
-           (!may_wait && may_be_stalling(choice));
+           (!may_wait(choice) && may_be_stalling(choice, &choice->endpoint));
 }
 
 /* The balancing policy, in order of preference. A step either sets `choice->endpoint` and returns
@@ -817,13 +852,20 @@ bool hm_balance_has_more(struct hm_balance *balance, const struct hm_table *tabl
     return find_choice(table, &choice) == HM_OK;
 }
 
+/* Returns true if the choice is a passing endpoint that works, as far as this nginx knows. */
+static bool find_working_choice(const struct hm_table *table, struct choice *choice)
+{
+    return find_choice(table, choice) == HM_OK && choice->endpoint.state == HM_TABLE_PASSING &&
+           choice->worst <= FAILED_ONCE;
+}
+
 bool hm_balance_has_passing(struct hm_balance *balance, const struct hm_table *table,
                             struct hm_balance_target target, hm_ms now)
 {
     const struct hm_balance_tries none = {0};
     struct choice choice = {.balance = balance, .target = &target, .tries = &none, .now = now};
     target.cookie_count = 0;
-    return find_choice(table, &choice) == HM_OK && choice.endpoint.state == HM_TABLE_PASSING;
+    return find_working_choice(table, &choice);
 }
 
 bool hm_balance_can_move(struct hm_balance *balance, const struct hm_table *table,
@@ -833,34 +875,7 @@ bool hm_balance_can_move(struct hm_balance *balance, const struct hm_table *tabl
     struct hm_balance_tries moving = *tries;
     moving.is_moving = true;
     struct choice choice = {.balance = balance, .target = target, .tries = &moving, .now = now};
-    return find_choice(table, &choice) == HM_OK && choice.endpoint.state == HM_TABLE_PASSING &&
-           choice.worst <= FAILED_ONCE;
-}
-
-bool hm_balance_should_wait(const struct hm_balance *balance,
-                            const struct hm_balance_target *target,
-                            const struct hm_balance_tries *tries, hm_ms now)
-{
-    struct hm_balance_service *service =
-        hm_failure_cache_service(balance->known, tries->service, false);
-    return tries->service && service && target->wait_ms &&
-           (service->lost_at == 0 || hm_elapsed_ms(service->lost_at, now) < target->wait_ms);
-}
-
-bool hm_balance_should_wake(struct hm_balance *balance, const struct hm_table *table,
-                            const struct hm_balance_target *target, struct hm_balance_tries *tries,
-                            hm_ms now)
-{
-    *tries = (struct hm_balance_tries){.service = tries->service};
-    tries->may_retest = hm_balance_has_more(balance, table, target, tries, now);
-    struct hm_balance_service *service =
-        hm_failure_cache_service(balance->known, tries->service, true);
-    if (tries->may_retest) {
-        service->tested_at = now; /* the other requests wait for the outcome of this test */
-    } else if (service->lost_at == 0) {
-        service->lost_at = now;
-    }
-    return tries->may_retest || !hm_balance_should_wait(balance, target, tries, now);
+    return find_working_choice(table, &choice);
 }
 
 void hm_balance_note_stream(struct hm_balance *balance, struct hm_balance_tries *tries)

@@ -19,8 +19,8 @@
  * A request tries at most HM_BALANCE_TRIES endpoints, and after a failure prefers one that
  * responded recently. If all endpoints are down, the request probes those that refused connections,
  * which is fast, and one unresponsive endpoint. If only unresponsive endpoints remain, one request
- * per second probes them, and the other requests fail immediately instead of timing out, unless
- * the cluster indicates that the host may only be stalling.
+ * per second probes them, and the other requests fail immediately instead of timing out. That
+ * begins only after 3 s, and not while the leader has marked the host, which may only be stalling.
  *
  * With `wait_ms`, requests wait for an endpoint for that long after the last endpoint was lost.
  * Meanwhile, one request retests the down endpoints every HM_BALANCE_TEST_MS. An endpoint that
@@ -149,7 +149,7 @@ bool hm_balance_has_more(struct hm_balance *balance, const struct hm_table *tabl
                          const struct hm_balance_target *target,
                          const struct hm_balance_tries *tries, hm_ms now);
 
-/* True if a new request without a cookie would get a passing endpoint now. */
+/* True if a new request without a cookie would get a passing endpoint that works. */
 bool hm_balance_has_passing(struct hm_balance *balance, const struct hm_table *table,
                             struct hm_balance_target target, hm_ms now);
 

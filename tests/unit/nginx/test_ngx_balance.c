@@ -208,6 +208,7 @@ TEST(an_unresponsive_service_is_probed_each_second, set_up, tear_down)
     assert_int_equal(choose(fixture, &tries, &chosen), HM_OK);
     assert_false(tries.probing); /* the second endpoint */
     hm_balance_note_slow(&fixture->balance, &fixture->target, &tries, fixture->now);
+    fixture->now += 3000; /* until then, the machines may only be stalling */
     for (int second = 0; second < 5; second++) {
         struct hm_balance_tries probe = {0}, other = {0};
         assert_int_equal(choose(fixture, &probe, &chosen), HM_OK);

@@ -111,26 +111,91 @@ static bool connects(struct fixture *fixture)
     return choose(fixture, &(struct hm_balance_tries){0}, &chosen) == HM_OK;
 }
 
+/* Offers the endpoints 10.0.0.0 and so on, with the states of `endpoints`. */
+static void offer_states(struct fixture *fixture, struct hm_table_endpoint *endpoints, size_t count)
+{
+    struct hm_route_draft draft = {0};
+    for (size_t i = 0; i < count; i++) {
+        endpoints[i].addr = (struct hm_addr){.family = 4, .ip = {10, 0, 0, (uint8_t)i}, .port = 80};
+        hm_route_draft_add(&draft, &endpoints[i]);
+    }
+    assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
+}
+
+/* Starts a request whose connection to the first endpoint is neither accepted nor refused. */
+static struct hm_balance_tries silence_first(struct fixture *fixture)
+{
+    struct hm_balance_tries slow = start_on_first(fixture);
+    hm_balance_note_slow(&fixture->balance, &fixture->target, &slow, fixture->now);
+    return slow;
+}
+
 TEST(requests_wait_for_the_connection_of_a_stalling_only_endpoint, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
-    struct hm_balance_tries slow = {0};
-    struct hm_table_endpoint only;
-    offer(fixture, 1, 0);
-    assert_int_equal(choose(fixture, &slow, &only), HM_OK);
-    hm_balance_note_slow(&fixture->balance, &fixture->target, &slow, fixture->now);
-    assert_true(connects(fixture)); /* the probe */
-    assert_false(connects(fixture));
-    only.state = HM_TABLE_SUSPECT;
-    only.sites = (struct hm_bytes){0};
-    for (int is_marked = 0; is_marked <= 1; is_marked++) {
-        struct hm_route_draft draft = {0};
-        only.is_unresponsive = is_marked;
-        hm_route_draft_add(&draft, &only);
-        assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
-        assert_true(connects(fixture) && connects(fixture));
+    struct hm_table_endpoint states[] = {{.state = HM_TABLE_PASSING},
+                                         {.state = HM_TABLE_SUSPECT},
+                                         {.state = HM_TABLE_SUSPECT, .is_unresponsive = true},
+                                         {.state = HM_TABLE_SUSPECT, .removed = true}};
+    HM_EACH(states, HM_COUNT(states), only) {
+        start_anew(fixture, 7);
+        offer_states(fixture, only, 1);
+        silence_first(fixture);
+        assert_true(connects(fixture)); /* the probe */
+        assert_int_equal(connects(fixture), !only->removed);
         fixture->now += 3000;
         assert_true(connects(fixture));
-        assert_int_equal(connects(fixture), is_marked);
+        assert_int_equal(connects(fixture), only->is_unresponsive);
     }
+}
+
+TEST(a_stalling_endpoint_is_preferred_to_a_failing_endpoint, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    struct hm_table_endpoint chosen;
+    struct hm_table_endpoint both[] = {{.state = HM_TABLE_SUSPECT, .is_unresponsive = true},
+                                       {.state = HM_TABLE_SUSPECT, .failing = true}};
+    offer_states(fixture, both, 2);
+    assert_int_equal(choices_of_first(fixture), 100);
+    struct hm_balance_tries slow = silence_first(fixture);
+    fixture->now += 3000;
+    assert_int_equal(choices_of_first(fixture), 100);
+    ended(fixture, &slow, HM_BALANCE_REFUSED);
+    fixture->target.wait_ms = TIMEOUT;
+    assert_int_equal(choose(fixture, &slow, &chosen), HM_UNREACHABLE);
+    fixture->target.wait_ms = 0;
+    assert_int_equal(choose(fixture, &slow, &chosen), HM_OK);
+    assert_true(chosen.failing);
+
+    /* An endpoint whose check only times out may be busy with the clients of a dead host. */
+    both[1].is_timed_out = true;
+    offer_states(fixture, both, 2);
+    assert_int_equal(choices_of_first(fixture), 0);
+
+    /* A connection can be slow before the cluster suspects the host. */
+    both[0] = (struct hm_table_endpoint){.state = HM_TABLE_PASSING};
+    both[1].is_timed_out = false;
+    start_anew(fixture, 7);
+    offer_states(fixture, both, 2);
+    silence_first(fixture);
+    assert_int_equal(choices_of_first(fixture), 100);
+    fixture->now += 3000;
+    assert_int_equal(choices_of_first(fixture), 0);
+}
+
+TEST(a_silent_endpoint_is_no_reason_to_leave_a_marked_endpoint, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    struct hm_table_endpoint both[] = {{.state = HM_TABLE_PASSING},
+                                       {.state = HM_TABLE_SUSPECT, .is_unresponsive = true}};
+    struct hm_table_endpoint chosen;
+    struct hm_balance_tries slow = {0};
+    offer_states(fixture, both, 2);
+    assert_true(
+        hm_balance_has_passing(&fixture->balance, &fixture->table, fixture->target, fixture->now));
+    silence_first(fixture);
+    assert_int_equal(choose(fixture, &slow, &chosen), HM_OK);
+    hm_balance_note_slow(&fixture->balance, &fixture->target, &slow, fixture->now);
+    assert_false(
+        hm_balance_has_passing(&fixture->balance, &fixture->table, fixture->target, fixture->now));
 }
