@@ -645,11 +645,11 @@ static void end_check(void *user, bool passed, const char *why)
     check->probe = NULL;
     check->run = NULL;
     check->has_error = !passed;
-    if (check->is_timed_out) {
+    handle_result(check, passed, why);
+    if (check->is_timed_out && (!passed || check->health == HM_HEALTH_PASSING)) {
         check->is_timed_out = false;
         check->checks->changed = true;
     }
-    handle_result(check, passed, why);
     hm_module_wake(check->checks->ctx, 0);
 }
 

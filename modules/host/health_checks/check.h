@@ -81,7 +81,7 @@ void hm_check_inherit(struct hm_check *check, const struct hm_check *before);
 enum hm_health hm_check_health(const struct hm_check *check);
 /* Returns true if the service's port has closed, or its process has exited. */
 bool hm_check_is_closed(const struct hm_check *check);
-/* Returns true if a check of the service fails, and all runs since its last pass timed out. An
+/* Returns true if a check of the service fails, and all its failed runs have timed out. An
  * application that fails its check on purpose, in order to shut down, responds or refuses. */
 bool hm_check_is_timed_out(const struct hm_check *check);
 /* Initializes checks that have no result with the service's previous health. A port that was

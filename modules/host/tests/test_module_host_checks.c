@@ -554,6 +554,36 @@ TEST(an_http_check_reads_the_status)
     close(fd);
 }
 
+/* A busy application answers some checks in time. */
+TEST(a_check_stays_timed_out_until_it_has_risen)
+{
+    static const char ok[] = "HTTP/1.1 204 No Content\r\n\r\n";
+    struct hm_module_ctx ctx;
+    char yaml[256];
+    char expected[64];
+    uint16_t port = 0;
+    int fd = listen_on(&port);
+    fcntl(fd, F_SETFL, O_NONBLOCK);
+    snprintf(yaml, sizeof yaml,
+             NEEDED "services: [{name: web, port: %u, vhosts: [shop.example], check: "
+                    "{http: /health, interval: 1s, fall: 1, rise: 2, timeout: 500ms}}]\n",
+             port);
+    start(&ctx, yaml);
+    http_check_once(&ctx, fd, ok);
+    fixture_advance(&ctx, ctx.now + 1000);
+    fixture_poll(&ctx, fd);
+    fixture_advance(&ctx, ctx.now);
+    fixture_advance(&ctx, ctx.now + 500);
+    close(accept4(fd, NULL, NULL, SOCK_CLOEXEC));
+    for (const char *health = "t+"; *health; health++) {
+        http_check_once(&ctx, fd, ok);
+        snprintf(expected, sizeof expected, "web:%u shop.example %c", port, *health);
+        expect_services(&ctx, expected);
+    }
+    fixture_fini(&ctx);
+    close(fd);
+}
+
 TEST(a_check_path_cannot_inject_a_second_request)
 {
     struct hm_module_ctx ctx;
