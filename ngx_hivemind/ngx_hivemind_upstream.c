@@ -331,6 +331,11 @@ static bool is_out_of_rotation(const struct ngx_hivemind_peer *peer)
     if (peer->endpoint_status == HM_BALANCE_UNRESPONSIVE && peer->pc->type != SOCK_DGRAM) {
         return false;
     }
+    if (peer->endpoint_status == HM_BALANCE_TIMED_OUT &&
+        hm_endpoint_counts_is_busy(ngx_hivemind_counts, peer->tries.hash,
+                                   &peer->tries.tried[peer->tries.count - 1], ngx_current_msec)) {
+        return false; /* sticky sessions still send their requests there */
+    }
     return peer->endpoint_status == HM_BALANCE_GONE ||
            (peer->endpoint_status >= HM_BALANCE_FAILING && has_passing(peer));
 }
@@ -447,6 +452,7 @@ ngx_int_t ngx_hivemind_init_worker(ngx_cycle_t *cycle)
     static ngx_connection_t dummy_connection = {.fd = (ngx_socket_t)-1};
     hm_balance_init(&ngx_hivemind_balance, ngx_hivemind_counts ? &ngx_hivemind_counts->known : &own,
                     (uint64_t)ngx_random() << 32 ^ (uint64_t)ngx_pid);
+    ngx_hivemind_balance.counts = ngx_hivemind_counts;
     ngx_queue_init(&active_requests);
     watch = (ngx_event_t){
         .handler = poll_active_requests, .data = &dummy_connection, .log = cycle->log};

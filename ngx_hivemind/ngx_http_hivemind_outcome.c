@@ -8,6 +8,8 @@
 #define FAST_RESPONSE_MS 100
 /* An endpoint that has begun a response within this time is busy, not hung. */
 #define HUNG_MS 5000
+/* A response that begins after this time may have waited in the application's queue. */
+#define QUEUED_MS 500
 /* A health check notices a dead instance within this time. */
 #define UNREACHABLE_MS 10000
 
@@ -210,10 +212,12 @@ static uint64_t page_of(const struct ngx_http_hivemind_outcome *outcome)
                        (struct hm_bytes){r->uri.data, r->uri.len});
 }
 
-static void note_response(struct hm_counter_slot *slot, hm_ms began_at)
+static void note_response(struct hm_counter_slot *slot, hm_ms sent_at, hm_ms response_ms)
 {
-    if (began_at > slot->responded_at) {
-        slot->responded_at = began_at;
+    hm_ms began_at = sent_at + response_ms;
+    slot->responded_at = hm_max(slot->responded_at, began_at);
+    if (response_ms >= QUEUED_MS) {
+        slot->queued_at = hm_max(slot->queued_at, began_at);
     }
 }
 
@@ -222,7 +226,7 @@ void ngx_http_hivemind_note_response(const struct ngx_hivemind_peer *peer,
 {
     hm_ms began_at = peer->since + state->header_time;
     if (ngx_hivemind_counts && hm_elapsed_ms(began_at, ngx_current_msec) < HUNG_MS) {
-        note_response(find_endpoint_slot(peer), began_at);
+        note_response(find_endpoint_slot(peer), peer->since, state->header_time);
     }
 }
 
@@ -255,11 +259,13 @@ void ngx_http_hivemind_count_attempt(struct ngx_http_hivemind_outcome *outcome,
         hm_counter_slot_add_hidden_error(slot, is_counted, took, ngx_current_msec);
     }
     bool has_response = state->header_time != (ngx_msec_t)-1;
-    if (has_response) {
-        note_response(slot, outcome->peer->since + state->header_time);
-    }
     if (has_response && (slot->answered_at != ngx_current_msec || took >= FAST_RESPONSE_MS)) {
         slot->answered_at = ngx_current_msec;
+        if (took < FAST_RESPONSE_MS) {
+            slot->responded_at = ngx_current_msec;
+        } else {
+            note_response(slot, outcome->peer->since, state->header_time);
+        }
         /* A long poll, too, is refused immediately. */
         if (state->status < NGX_HTTP_BAD_REQUEST) {
             hm_page_times_add(&ngx_hivemind_counts->pages, page_of(outcome), state->header_time,

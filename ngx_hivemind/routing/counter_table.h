@@ -31,6 +31,9 @@ struct hm_counter_slot {
     uint64_t errors_ppm;
     uint64_t answered_at;  /* when an attempt with a response last ended, as hm_ms */
     uint64_t responded_at; /* when the newest known response began, as hm_ms */
+    uint64_t queued_at;    /* likewise, among the responses that may have waited in a queue */
+    uint64_t busy_since;   /* when the current period of hm_endpoint_counts_is_busy began */
+    uint64_t busy_at;      /* when that period was last prolonged */
     /* Only for a service: the first and the last request, as hm_ms, of the latest series of
      * requests that could not connect to a healthy endpoint. */
     uint64_t unreachable_since;

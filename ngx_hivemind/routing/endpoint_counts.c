@@ -8,6 +8,13 @@
 
 #define SAMPLE_MS 10000u
 
+/* The longest gap between the responses of a busy endpoint. A check usually needs longer to time
+ * out, so an endpoint that hangs is not busy by then. */
+#define BUSY_GAP_MS 1000u
+/* How long a late response shows a queue. The check needs some time to pass again afterwards. */
+#define QUEUE_MEMORY_MS 5000u
+#define BUSY_MS_MAX     60000u
+
 static const uint64_t time_bounds_ms[HM_RESPONSE_TIME_STEPS] = {
     5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 60000};
 
@@ -28,6 +35,24 @@ struct hm_counter_slot *hm_endpoint_counts_find(struct hm_endpoint_counts *count
     uint64_t key = hm_endpoint_counts_key(hash, addr);
     struct hm_counter_slot *slot = hm_counter_table_find(&counts->endpoints, key);
     return slot ? slot : hm_counter_table_allocate(&counts->endpoints, key, service, addr, now);
+}
+
+bool hm_endpoint_counts_is_busy(struct hm_endpoint_counts *counts, uint64_t hash,
+                                const struct hm_addr *addr, hm_ms now)
+{
+    struct hm_counter_slot *slot =
+        counts ? hm_counter_table_find(&counts->endpoints, hm_endpoint_counts_key(hash, addr))
+               : NULL;
+    /* If all responses are prompt, the check waits for a part of the application that hangs. */
+    if (!slot || hm_elapsed_ms(slot->responded_at, now) >= BUSY_GAP_MS ||
+        hm_elapsed_ms(slot->queued_at, now) >= QUEUE_MEMORY_MS) {
+        return false;
+    }
+    if (hm_elapsed_ms(slot->busy_at, now) >= QUEUE_MEMORY_MS) {
+        slot->busy_since = now;
+    }
+    slot->busy_at = now;
+    return hm_elapsed_ms(slot->busy_since, now) < BUSY_MS_MAX;
 }
 
 uint32_t hm_endpoint_count_age(const struct hm_counter_slot *count, hm_ms now)

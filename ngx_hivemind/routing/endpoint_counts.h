@@ -41,6 +41,11 @@ struct hm_counter_slot *hm_endpoint_counts_find(struct hm_endpoint_counts *count
 /* Records a finished request in `slot`, with its total time and its time to first byte. */
 void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_counter_slot *slot,
                             hm_ms now, uint64_t time_ms, uint64_t response_ms, bool failed);
+/* Returns true if an endpoint whose check has timed out is working off a queue, so that its clients
+ * should stay. An endpoint that is busy for a minute does not recover, and stops counting as busy.
+ * `counts` may be NULL. */
+bool hm_endpoint_counts_is_busy(struct hm_endpoint_counts *counts, uint64_t hash,
+                                const struct hm_addr *addr, hm_ms now);
 /* Returns the number of half-lives by which the averages have decayed since the last request. */
 uint32_t hm_endpoint_count_age(const struct hm_counter_slot *count, hm_ms now);
 uint64_t *hm_endpoint_counts_delay(struct hm_endpoint_counts *counts, const char *dataset,

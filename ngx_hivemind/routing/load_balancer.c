@@ -377,10 +377,19 @@ enum session_level {
     LAST_RESORT, /* endpoints that are failing, braked or not yet checked */
 };
 
+/* The sessions of a busy endpoint would overload the other endpoints, and would never return. */
+static bool is_busy(const struct choice *choice, const struct hm_table_endpoint *endpoint)
+{
+    return endpoint->is_timed_out &&
+           hm_endpoint_counts_is_busy(choice->balance->counts, choice->hash, &endpoint->addr,
+                                      choice->now);
+}
+
 static bool can_keep_session(const struct choice *choice, const struct hm_table_endpoint *endpoint,
                              enum session_level level)
 {
-    bool is_usable = !endpoint->failing && !endpoint->is_unresponsive && !endpoint->removed;
+    bool is_usable = (!endpoint->failing || is_busy(choice, endpoint)) &&
+                     !endpoint->is_unresponsive && !endpoint->removed;
     bool is_last_resort = endpoint->state == HM_TABLE_SUSPECT || endpoint->is_port_unseen;
     uint32_t group_count = level == WITH_SHARE ? choice->share_count : choice->group_count;
     if (endpoint->is_backup && level < BACKUP) {

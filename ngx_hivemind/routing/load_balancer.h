@@ -43,6 +43,7 @@
 
 struct hm_balance {
     struct hm_failure_cache *known;
+    struct hm_endpoint_counts *counts; /* shows which endpoints are busy; NULL: none is */
     struct hm_random random;
     /* In-flight requests, by endpoint hash. Collisions only make the choice slightly less
      * accurate. */

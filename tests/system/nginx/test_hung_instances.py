@@ -1,6 +1,9 @@
 """close=unresponsive moves requests away from an instance that hangs, and leaves all other requests alone."""
 
 import concurrent.futures
+import contextlib
+import http.client
+import select
 import urllib.request
 
 import pytest
@@ -14,6 +17,7 @@ pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest
 SERVER = """access_log off;
     upstream moving { hivemind service=$arg_service close=unresponsive; }
     upstream web { hivemind service=web close=unresponsive; }
+    upstream sticky { hivemind service=web sticky=srv close=failing; }
     server {
         listen 127.0.0.1:%d;
         location / { proxy_pass http://moving; }
@@ -21,6 +25,8 @@ SERVER = """access_log off;
         location /method { proxy_pass http://moving; proxy_method POST; }
         location /login { auth_request /subrequest; proxy_pass http://web; }
         location /subrequest { proxy_pass http://web/login; }
+        location /sticky { proxy_pass http://sticky; proxy_buffering off; }
+        location /patient { proxy_pass http://moving; proxy_next_upstream off; proxy_read_timeout 5m; }
         location /errors { proxy_pass http://moving; proxy_next_upstream error; }
         location /tries { proxy_pass http://moving; proxy_next_upstream_tries 1; }
         location /time { proxy_pass http://moving; proxy_next_upstream_timeout 100ms; }
@@ -107,6 +113,48 @@ def test_requests_stay_on_a_busy_instance(site):
     busy.turns.release(len(queued))
     assert moving.result(30) == "second"
     assert {request.result(30) for request in (staying, *queued)} == {"first"}
+
+
+def test_sessions_stay_on_an_instance_only_while_it_is_busy(site):
+    """The backend begins its response to /begun at once, and sets no end to it."""
+    def start_request(path, cookie=""):
+        connection = site.cluster.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", site.port, timeout=30)))
+        connection.request("GET", f"{path}?service=web", headers={"Cookie": cookie})
+        return connection
+
+    def new_cookie(cookie=""):
+        with contextlib.closing(start_request("/sticky/begun", cookie)) as connection:
+            return connection.getresponse().getheader("Set-Cookie", "").partition(";")[0]
+
+    def respond_late():
+        """Returns after the backend has answered one request from its queue."""
+        assert queue, "the session has not stayed on the busy instance"
+        busy.turns.release()
+        answered, _, _ = select.select(queue, [], [], 30)
+        queue.remove(answered[0])
+
+    def is_session_kept():
+        respond_late()
+        connection = start_request("/sticky/begun", session)
+        if connection.getresponse().getheader("Set-Cookie"):
+            return False
+        log = site.proxy.dir / "log"
+        before = log.read_text().count("close=failing")
+        for _ in range(4):  # nginx examines the request twice a second
+            select.select([], [], [], 0.3)
+            respond_late()
+        return log.read_text().count("close=failing") == before
+
+    busy = site.add_instance("web", "first")
+    session = until("nginx has the instance", new_cookie)
+    queue = [start_request("/patient/queued").sock for _ in range(40)]
+    until("the requests have arrived", lambda: busy.paths.count("/patient/queued") == len(queue))
+    site.cluster.callback(busy.turns.release, len(queue))
+    site.add_instance("web", "second").running.set()
+    busy.health = None
+    until("the session has left the instance that hangs", lambda: new_cookie(session))
+    until("the session stays on the busy instance", is_session_kept)
+    until("prompt responses alone keep no session", lambda: new_cookie(session))
 
 
 def test_requests_leave_a_removed_host_that_still_acknowledges(site):

@@ -1,4 +1,5 @@
 /* Tests when a session stays on its endpoint: with a sticky cookie, and with close=failing. */
+#include "core/base/hash.h"
 #include "ngx_hivemind/routing/load_balancer.h"
 #include "tests/unit/nginx/ngx_table.h"
 
@@ -52,6 +53,58 @@ TEST(no_cookie_selects_a_failing_backend, set_up, tear_down)
     fixture->target.cookies[0] = hm_endpoint_cookie(&fixture->endpoint);
     assert_false(
         hm_balance_has_more(&fixture->balance, &fixture->table, &fixture->target, &tries, 1));
+}
+
+/* Returns true if the request of the fixture's session goes to the session's endpoint. */
+static bool stays(struct fixture *fixture, hm_ms now)
+{
+    struct hm_table_endpoint chosen;
+    assert_int_equal(hm_balance_choose(&fixture->balance, &fixture->table, &fixture->target,
+                                       &(struct hm_balance_tries){0}, now, &chosen),
+                     HM_OK);
+    return hm_addr_equal(&chosen.addr, &fixture->endpoint.addr);
+}
+
+static void offer_with_sibling(struct fixture *fixture)
+{
+    struct hm_route_draft draft = {0};
+    hm_route_draft_add(&draft, &fixture->endpoint);
+    hm_route_draft_add(&draft,
+                       &(struct hm_table_endpoint){.addr = {.family = 4, .ip = {11}, .port = 80}});
+    assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
+}
+
+TEST(sessions_stay_on_a_timed_out_endpoint_only_while_it_is_busy, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    const struct hm_name *web = &fixture->target.service;
+    hm_ms now = 1000000;
+    fixture->endpoint.state = HM_TABLE_SUSPECT;
+    fixture->endpoint.is_timed_out = true;
+    fixture->target.cookie_count = 1;
+    fixture->target.cookies[0] = hm_endpoint_cookie(&fixture->endpoint);
+    fixture->balance.counts = calloc(1, sizeof *fixture->balance.counts);
+    offer_with_sibling(fixture);
+    assert_false(stays(fixture, now));
+    struct hm_counter_slot *slot = hm_endpoint_counts_find(
+        fixture->balance.counts, web, hm_hash_name_nocase(web), &fixture->endpoint.addr, now);
+    slot->responded_at = now;
+    assert_false(stays(fixture, now)); /* only the pages that do not hang respond */
+    slot->queued_at = now;
+    assert_true(stays(fixture, now + 999));
+    assert_false(stays(fixture, now + 1000)); /* the application hangs */
+    now += 10000;
+    for (int second = 0; second < 70; second++, now += 1000) {
+        slot->responded_at = slot->queued_at = now;
+        assert_int_equal(stays(fixture, now), second < 60);
+    }
+    now += 10000;
+    slot->responded_at = slot->queued_at = now;
+    assert_true(stays(fixture, now));
+    fixture->endpoint.is_timed_out = false; /* the check reports an error */
+    offer_with_sibling(fixture);
+    assert_false(stays(fixture, now));
+    free(fixture->balance.counts);
 }
 
 TEST(a_service_that_lost_its_site_is_removed, set_up, tear_down)
