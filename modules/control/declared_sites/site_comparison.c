@@ -185,9 +185,35 @@ static void check_deletion(struct hm_compared_sites *sites, const struct hm_comp
     }
 }
 
-/* Omitting a login does not remove the login, whichever instances the path has or will have. */
-static void check_omitted_logins(struct hm_compared_sites *sites,
-                                 const struct hm_compared_name *name, struct hm_text_map *opened)
+/* `route` belongs to `before`, and NULL stands for the site itself. */
+static bool omits_login(const struct hm_site_declaration *before,
+                        const struct hm_declared_route *route,
+                        const struct hm_site_declaration *after)
+{
+    const struct hm_site_login *login =
+        hm_site_options_login(route ? &route->options : &before->options);
+    struct hm_bytes path = route ? route->prefix : ROOT;
+    return login && !hm_site_states_login(after, path) &&
+           !hm_site_login_equal(login, hm_site_find_login(after, path).login);
+}
+
+/* Returns true if the route stays without `allow`, and admits a client that the route denied. */
+static bool omits_allow(struct hm_compared_sites *sites, const struct hm_compared_name *name,
+                        const struct hm_declared_route *old)
+{
+    const struct hm_declared_route *route =
+        hm_site_route_at(&name->rules[HM_AFTER]->site, old->prefix);
+    if (!route || !route->omits_allow || !hm_site_route_has_allowlist(old)) {
+        return false;
+    }
+    const struct hm_site_location after =
+        hm_compared_sites_locate(sites, name, HM_AFTER, old->prefix);
+    return !hm_site_allow_includes(old->allow, after.path.audience.allow);
+}
+
+/* Omitting a key does not lift its restriction, whichever instances the path has or will have. */
+static void check_omitted_keys(struct hm_compared_sites *sites, const struct hm_compared_name *name,
+                               struct hm_text_map *opened)
 {
     const struct hm_name_rules *before = name->rules[HM_BEFORE], *after = name->rules[HM_AFTER];
     if (!is_declared(before) || is_redirect(before) || !is_declared(after) || is_redirect(after)) {
@@ -195,13 +221,11 @@ static void check_omitted_logins(struct hm_compared_sites *sites,
     }
     for (size_t i = 0; i <= before->site.routes_count; i++) {
         const struct hm_declared_route *route = i ? &before->site.routes[i - 1] : NULL;
-        const struct hm_site_login *login =
-            hm_site_options_login(route ? &route->options : &before->site.options);
-        struct hm_bytes path = route ? route->prefix : ROOT;
-        if (!login || hm_site_states_login(&after->site, path) ||
-            hm_site_login_equal(login, hm_site_find_login(&after->site, path).login)) {
+        if (!omits_login(&before->site, route, &after->site) &&
+            !(route && omits_allow(sites, name, route))) {
             continue;
         }
+        struct hm_bytes path = route ? route->prefix : ROOT;
         (void)hm_path_set_add(opened, name, path, &sites->effects->arena);
         struct hm_site_effect *effect =
             hm_compared_sites_report(sites, HM_SITE_EFFECT_SIDE_EFFECT, name, path);
@@ -234,7 +258,7 @@ void hm_sites_compare(const struct hm_records *before, const struct hm_site_prev
     const size_t subject_count = sites.names.count; /* only the subjects are loaded so far */
     for (size_t i = 0; i < subject_count && !hm_compared_sites_is_exhausted(&sites); i++) {
         check_deletion(&sites, sites.names.entries[i].value);
-        check_omitted_logins(&sites, sites.names.entries[i].value, &opened);
+        check_omitted_keys(&sites, sites.names.entries[i].value, &opened);
         check_availability(&sites, sites.names.entries[i].value);
     }
     HM_EACH(sites.services.entries, sites.services.count, service) {

@@ -228,10 +228,17 @@ class LiveCluster:
         stopped = {name for name, node in self.nodes.nodes.items() if not node.alive() and node not in self.controls}
         until(f"{stopped} are removed", lambda: not stopped & {member["name"] for member in self.read("/members")["members"]}, 90)
 
+    def wait_until_seen(self, name):
+        """The control nodes learn of a restart from their next probe. Until then, a pause would look like the shutdown of the machine."""
+        for node in (node for node in self.controls if node.alive()):
+            until(f"{node.name} knows that {name} has restarted", lambda: not any(
+                member["name"] == name and "stopping" in member["state"] for member in self.read("/members", node)["members"]))
+
     # ---- observations ----
 
-    def read(self, path):
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.api_ports[self.control.name], timeout=DEADLINE_S)) as connection:
+    def read(self, path, node=None):
+        port = self.api_ports[(node or self.control).name]
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=DEADLINE_S)) as connection:
             connection.request("GET", path)
             response = connection.getresponse()
             text = response.read().decode()
@@ -281,6 +288,8 @@ class LiveCluster:
             host.run_event(step)
             if not host.node.alive():
                 self.wait_for_removals()
+            elif step.verb == "restart":
+                self.wait_until_seen(host.name)
         elif step.actor == "nginx":
             self.run_nginx_event(step.verb)
         else:

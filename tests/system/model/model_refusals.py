@@ -3,7 +3,7 @@
 import typing
 
 from model_balancing import Pool
-from model_names import DOMAINS, GUEST, INTERNET, LOGIN_SERVICE, OFFICE, matching_sites
+from model_names import DOMAINS, GUEST, INTERNET, LOGIN_SERVICE, OFFICE, domain_of, matching_sites
 from model_routing import (Router, backend_path, find_entry, find_option, find_redirect, find_route, find_service, guarding_routes, has_prefix,
                            is_on_allowlists, needed_logins, route_allowlists)
 from model_rules import NOBODY, Registration, get_option, login_of
@@ -112,12 +112,6 @@ def list_ways(state):
     return ways
 
 
-def repeats_prefix(path, way):
-    """A path such as /v1/v1/page reaches a page that its own route hides. The manual does not say whether that page is restricted."""
-    prefix = path.removesuffix(way.page)
-    return bool(prefix) and has_prefix(way.page, prefix)
-
-
 class Comparison:
     """The access before and after a site command. `declaration` is the applied site, or None for a deletion."""
 
@@ -132,14 +126,16 @@ class Comparison:
 
     def is_side_effect(self, domain, path, way):
         """A client reaches a page of an instance for the first time, on a way for which the file cannot have stated that."""
-        if self.is_below_removed_route(domain, path) or way.is_redirected or repeats_prefix(path, way):
+        if self.is_below_removed_route(domain, path) or way.is_redirected:
             return False
         old_way = self.old_ways.get((domain, path))
         for key in way.instances:
             others = {entry: old for entry, old in self.old_ways.items() if old.has_same_page(way) and key in old.instances}
             if not others or way.clients <= frozenset().union(*(old.clients for old in others.values())):
                 continue
-            if not self.is_in_file(domain) or self.has_lost_allow(domain, path, way):
+            if self.was_only_hidden(way, key):
+                continue
+            if not self.is_in_file(domain):
                 return True
             is_new_way = old_way not in others.values()
             is_stated = any(route.allowlist is not None and (has_prefix(path, route.prefix) or has_prefix(way.page, route.prefix))
@@ -172,12 +168,20 @@ class Comparison:
                     for state, site in zip((self.before, self.after), sites))
         return any(has_prefix(path, prefix) for prefix in old - new)
 
-    def has_lost_allow(self, domain, path, way):
-        """Whether a route that has denied a client of the way stays, but without `allow`."""
-        site = Router(self.before).site_of(domain)
+    def omits_allow(self, old):
+        """Whether a route of the earlier declaration stays without `allow`, and admits a client that the route has denied."""
         omitting = {route.prefix for route in self.declaration.routes if route.allowlist is None}
-        return site and any(route.prefix in omitting and not is_on_allowlists(client, [route.allowlist])
-                            for route in guarding_routes(self.before.committed.rules_of(site), path) for client in way.clients)
+        return any(not is_on_allowlists(client, [route.allowlist]) for route in old.routes if route.allowlist and route.prefix in omitting
+                   for client in self.new_ways[domain_of(old.name), route.prefix + PAGES[0]].clients)
+
+    def was_only_hidden(self, way, key):
+        """Whether a name has admitted the clients to a parent of the page, but a route has led the page's own path elsewhere."""
+        for (domain, path), parent in self.old_ways.items():
+            is_parent = parent.service == way.service and has_prefix(way.page, parent.page.removesuffix(PAGES[0]))
+            if is_parent and key in parent.instances and way.clients <= parent.clients:
+                if not self.old_ways.get((domain, path.removesuffix(parent.page) + way.page), way).has_same_page(way):
+                    return True
+        return False
 
     def is_like_root(self, ways, key):
         """Whether these earlier ways to a page equal those to the root of the instance, for which every site states `allow`."""
@@ -194,7 +198,7 @@ class Comparison:
         others = [old for old in self.old_ways.values() if old.has_same_page(way)]
         if all(old.includes(way) for old in others) or way.continues(old_way) and old_way.includes(way):
             return True
-        if not way.continues(old_way) or not self.is_in_file(domain) or way.page != path or self.has_lost_allow(domain, path, way):
+        if not way.continues(old_way) or not self.is_in_file(domain) or way.page != path:
             return False
         return all(old.logins <= way.logins for old in others) or self.restates_login(domain, path)
 
@@ -206,6 +210,8 @@ def permitted_refusals(before, after, name, declaration):
     if emptied_entries(before, after) or old and (omits_login(old, declaration) if declaration else is_restricted(old)):
         return {True}
     comparison = Comparison(before, after, declaration)
+    if old and declaration and comparison.omits_allow(old):
+        return {True}
     ways = [(*entry, way) for entry, way in comparison.new_ways.items()]
     if any(comparison.is_side_effect(*way) or comparison.evades_login(*way) for way in ways):
         return {True}

@@ -212,6 +212,14 @@ TEST(a_stated_opening_only_warns, set_up, tear_down)
         "opened store/admin");
 }
 
+TEST(a_route_must_not_open_by_losing_its_allow, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(SITE("shop", "shop", "private", "routes: [" ADMIN_ROUTE "]"), "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /admin, service: shop}]"),
+                  "side_effect shop/admin, opened shop/");
+}
+
 TEST(a_page_is_restricted_before_its_service_has_an_instance, set_up, tear_down)
 {
     ASSERT_CHANGE(GUARDED_SHOP, "no_instance shop/");
