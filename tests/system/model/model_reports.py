@@ -108,11 +108,12 @@ def excluded_sites(state, service):
 
 
 def broken_routes(state):
-    """Returns a set of (the site's service, target, severity). The problem service_down hides the routes to a service that is not drained."""
+    """Returns a set of (the first site's service, target, severity). The problem service_down hides the routes to a service that is
+    not drained."""
     owners = state.committed.owners
-    causes = {(owners[site], route.target, cause_of(state, route.target)) for site, route in list_routes(state)
-              if state.instances(owners[site]) and (route.target not in down_services(state) or cause_of(state, route.target) == "drained")}
-    return {(service, target, "warning" if cause == "drained" else "critical") for service, target, cause in causes if cause != "none"}
+    sources = {route.target: owners[site] for site, route in reversed(list_routes(state)) if state.instances(owners[site])}
+    return {(service, target, "warning" if cause == "drained" else "critical") for target, service in sources.items()
+            if (cause := cause_of(state, target)) == "drained" or cause != "none" and target not in down_services(state)}
 
 
 def has_outage(state, service):
