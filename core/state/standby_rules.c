@@ -86,14 +86,18 @@ static void put_removal(const struct hm_records *records, struct hm_bytes key,
 }
 
 static void note_removal(struct replacement *replacement, const struct hm_name *service,
-                         struct hm_bytes vhost, enum hm_instance_removal_kind kind,
-                         const struct hm_name *host)
+                         struct hm_bytes vhost, struct hm_instance_removal removal)
 {
-    const struct hm_view *view = &replacement->state->view;
     HM_LOCAL(hm_buf, key);
     hm_instance_removal_write_key(service, vhost, &key);
-    put_removal(&view->records, hm_buf_view(&key),
-                (struct hm_instance_removal){kind, *host, view->index + 1}, &replacement->batch);
+    put_removal(&replacement->state->view.records, hm_buf_view(&key), removal, &replacement->batch);
+}
+
+static struct hm_instance_removal make_removal(const struct replacement *replacement,
+                                               enum hm_instance_removal_kind kind)
+{
+    return (struct hm_instance_removal){kind, replacement->host,
+                                        replacement->state->view.index + 1};
 }
 
 /* Turns the failures of a host among these records into withdrawals. */
@@ -162,7 +166,7 @@ static void note_fates(struct replacement *replacement, const struct hm_service 
     for (uint32_t i = 0; i < count_vhosts(instance); i++) {
         const struct hm_bytes vhost = vhost_at(instance, i);
         if (find_fate(&replacement->after, instance, vhost) == wanted) {
-            note_removal(replacement, &instance->name, vhost, kind, &replacement->host);
+            note_removal(replacement, &instance->name, vhost, make_removal(replacement, kind));
         }
     }
 }
@@ -190,7 +194,8 @@ static void note_loss_without_standby(struct replacement *replacement,
         const struct hm_bytes vhost = vhost_at(instance, i);
         if (find_fate(&replacement->after, instance, vhost) == FATE_GONE &&
             !is_loss_recorded(records, service, vhost)) {
-            note_removal(replacement, service, vhost, HM_INSTANCE_WITHDRAWN, &replacement->host);
+            note_removal(replacement, service, vhost,
+                         make_removal(replacement, HM_INSTANCE_WITHDRAWN));
         }
     }
 }
@@ -223,15 +228,16 @@ static void note_old_instances(struct replacement *replacement)
 
 /* ---- instances that come ---- */
 
-/* Returns the failed last host of the service or of its undeclared site, or an empty name. */
-static struct hm_name find_failed_host(const struct hm_view *view, const struct hm_name *service,
-                                       struct hm_bytes vhost)
+/* Returns the failure that has left the service, or its undeclared site, without a host. Returns a
+ * zeroed struct if there is no such failure. */
+static struct hm_instance_removal find_failure(const struct hm_view *view,
+                                               const struct hm_name *service, struct hm_bytes vhost)
 {
     const struct hm_records *records = &view->records;
     const struct hm_record *record = hm_lost_service_find(records, service);
     struct hm_lost_service lost;
     if (record && hm_lost_service_read(record->value, &lost)) {
-        return lost.host;
+        return (struct hm_instance_removal){HM_INSTANCE_FAILED, lost.host, view->index + 1};
     }
     HM_LOCAL(hm_arena, arena);
     struct hm_vacant_vhost reserved;
@@ -240,9 +246,9 @@ static struct hm_name find_failed_host(const struct hm_view *view, const struct 
         hm_view_reserved(view, vhost, &reserved) &&
         hm_name_equal_nocase(&reserved.service, service) &&
         hm_departure_find(records, &reserved.host, &arena, &departure)) {
-        return departure.name;
+        return (struct hm_instance_removal){HM_INSTANCE_FAILED, departure.name, departure.index};
     }
-    return (struct hm_name){0};
+    return (struct hm_instance_removal){0};
 }
 
 /* The return of a host ends its own failure, but a drained instance ends no failure of another
@@ -253,9 +259,10 @@ static void note_new_instance(struct replacement *replacement, const struct hm_s
     const struct hm_records *records = &view->records;
     for (uint32_t i = 0; hm_instance_is_standby(instance) && i < count_vhosts(instance); i++) {
         const struct hm_bytes vhost = vhost_at(instance, i);
-        const struct hm_name failed = find_failed_host(view, &instance->name, vhost);
-        if (failed.size && !hm_name_equal_nocase(&failed, &replacement->host)) {
-            note_removal(replacement, &instance->name, vhost, HM_INSTANCE_FAILED, &failed);
+        const struct hm_instance_removal failure = find_failure(view, &instance->name, vhost);
+        if (failure.kind == HM_INSTANCE_FAILED &&
+            !hm_name_equal_nocase(&failure.host, &replacement->host)) {
+            note_removal(replacement, &instance->name, vhost, failure);
         }
     }
     struct hm_range all = hm_instance_removals_of(records, &instance->name);
