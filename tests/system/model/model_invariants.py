@@ -236,8 +236,8 @@ def check_problems(run):
         subject = problem["subject"]
         if problem["kind"] == "service_down":
             compare(f"the cause for {subject}", problem.get("cause"), reports.problem_cause(run.state, subject))
-        elif problem["kind"] == "site_unavailable":
-            compare(f"the cause for {subject}", problem.get("cause"), reports.unavailable_sites(run.state)[subject])
+    compare("the causes for the sites", {(problem["subject"], problem.get("cause")) for problem in problems if problem["kind"] == "site_unavailable"},
+            reports.unavailable_sites(run.state))
 
 
 def check_metrics(run):

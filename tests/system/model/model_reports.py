@@ -89,16 +89,17 @@ def is_dismissed(state, site):
 
 
 def unavailable_sites(state):
-    """Returns {site: cause} for the services that are not down themselves. A route counts as the site NAME/PREFIX of its target."""
+    """Returns a set of (site, cause) for the services that are not down themselves. A route counts as the site NAME/PREFIX of its
+    target. A site occurs twice if both its own service and its login fail."""
     first_routes = {(site, route.target): route.prefix for site, route in sorted(list_routes(state), reverse=True)}
-    routes = {site + prefix: cause for (site, target), prefix in first_routes.items()
+    routes = {(site + prefix, cause) for (site, target), prefix in first_routes.items()
               if cause_of(state, target) == "none" and (cause := problem_cause(state, target, site)) != "none"}
-    return routes | {site: cause for service in SERVICES if cause_of(state, service) == "none" for site in sites_of(state, service)
+    return routes | {(site, cause) for service in SERVICES if cause_of(state, service) == "none" for site in sites_of(state, service)
                      if (cause := problem_cause(state, service, site)) != "none" and not is_dismissed(state, site)}
 
 
 def alerted_sites(state):
-    return {site for site, cause in unavailable_sites(state).items() if cause not in INTENDED_CAUSES}
+    return {site for site, cause in unavailable_sites(state) if cause not in INTENDED_CAUSES}
 
 
 def excluded_sites(state, service):
@@ -122,8 +123,7 @@ def has_outage(state, service):
 
 def problems(state):
     """Returns a set of (kind, subject, severity) for PROBLEM_KINDS."""
-    found = {("site_unavailable", site, "critical" if site in alerted_sites(state) else "warning")
-             for site in unavailable_sites(state)}
+    found = {("site_unavailable", site, "warning" if cause in INTENDED_CAUSES else "critical") for site, cause in unavailable_sites(state)}
     found |= {("route_broken", service, severity) for service, _, severity in broken_routes(state)}
     for service in SERVICES:
         cause = cause_of(state, service)
