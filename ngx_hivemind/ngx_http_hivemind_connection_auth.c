@@ -1,7 +1,5 @@
 #include "ngx_hivemind/ngx_http_hivemind_connection_auth.h"
 
-#include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
-
 #include <strings.h>
 
 /* Ignores case. `prefix` must begin with a lowercase letter. */
@@ -61,10 +59,9 @@ static bool search_client_headers(const ngx_http_request_t *r)
     return false;
 }
 
-bool ngx_http_hivemind_has_connection_auth(const ngx_http_request_t *r)
+bool ngx_http_hivemind_has_connection_auth(const ngx_http_request_t *r, const u_char *line_end)
 {
     /* The built request also has the credentials that `proxy_set_header` has added. */
-    const u_char *line_end = ngx_http_hivemind_find_request_line_end(r->upstream);
     return line_end
                ? search_header_lines(line_end + strlen(CRLF), r->upstream->request_bufs->buf->last)
                : search_client_headers(r);

@@ -13,7 +13,7 @@
 /* Size of a loop detection mark, including the NUL. */
 #define MARK_BYTES (sizeof MARK_START "1;code=" + 16)
 
-bool ngx_http_hivemind_has_header(ngx_http_request_t *r, const char *name, const char *text)
+inline bool ngx_http_hivemind_has_header(ngx_http_request_t *r, const char *name, const char *text)
 {
     size_t size = ngx_strlen(name);
     for (ngx_list_part_t *part = &r->headers_in.headers.part; part; part = part->next) {
@@ -67,11 +67,10 @@ u_char *ngx_http_hivemind_find_request_line_end(const ngx_http_upstream_t *u)
 
 /* Adds the marker to a request that nginx has already built. An HTTP/2 request is rebuilt with
  * the marker among the client's headers, which costs 2,000 more instructions than inserting it. */
-static ngx_int_t mark_request(ngx_http_request_t *r, char *mark)
+static ngx_int_t mark_request(ngx_http_request_t *r, u_char *line_end, char *mark)
 {
     static u_char name[] = "cdn-loop";
     ngx_http_upstream_t *u = r->upstream;
-    u_char *line_end = ngx_http_hivemind_find_request_line_end(u);
     if (line_end) {
         return insert_mark(r->pool, u->request_bufs->buf, line_end, mark);
     }
@@ -143,7 +142,8 @@ static char *mark_of(const struct hm_name *service, ngx_uint_t round)
     return mark;
 }
 
-ngx_int_t ngx_http_hivemind_mark(ngx_http_request_t *r, const struct hm_name *service)
+ngx_int_t ngx_http_hivemind_mark(ngx_http_request_t *r, const struct hm_name *service,
+                                 u_char *line_end)
 {
     ngx_uint_t rounds = 0;
     if (ngx_http_hivemind_has_header(r, "cdn-loop", MARK_START)) {
@@ -156,5 +156,5 @@ ngx_int_t ngx_http_hivemind_mark(ngx_http_request_t *r, const struct hm_name *se
     if (rounds == ROUNDS_MAX - 1) {
         return end_loop(r, service->text);
     }
-    return mark_request(r, mark_of(service, rounds + 1));
+    return mark_request(r, line_end, mark_of(service, rounds + 1));
 }

@@ -15,8 +15,10 @@
 
 /* Adds the loop marker to u->request_bufs before a request is sent to `service`. Returns
  * NGX_DECLINED if the request is looping and must not be sent; the response then reports the
- * loop in the same header, and is not cacheable. */
-ngx_int_t ngx_http_hivemind_mark(ngx_http_request_t *r, const struct hm_name *service);
+ * loop in the same header, and is not cacheable. `line_end` is the result of
+ * ngx_http_hivemind_find_request_line_end, and is invalid afterward. */
+ngx_int_t ngx_http_hivemind_mark(ngx_http_request_t *r, const struct hm_name *service,
+                                 u_char *line_end);
 
 /* Returns true if the request header `name` (lower case) contains `text`. */
 bool ngx_http_hivemind_has_header(ngx_http_request_t *r, const char *name, const char *text);

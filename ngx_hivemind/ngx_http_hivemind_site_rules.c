@@ -428,7 +428,8 @@ static ngx_int_t check_host(ngx_http_request_t *r, struct hm_bytes host,
         name.size--;
     }
     if (name.size == r->headers_in.server.len &&
-        ngx_strncasecmp((u_char *)name.data, r->headers_in.server.data, name.size) == 0) {
+        (ngx_memcmp(name.data, r->headers_in.server.data, name.size) == 0 || /* usual, and faster */
+         ngx_strncasecmp((u_char *)name.data, r->headers_in.server.data, name.size) == 0)) {
         return NGX_OK;
     }
     if (++requirements->host_count > HEADER_HOSTS_MAX) {
@@ -511,7 +512,13 @@ bool ngx_http_hivemind_apply_site_headers(ngx_http_request_t *r)
     return ngx_http_hivemind_set_site_headers(r, ngx_hivemind_find_site(r->headers_in.server));
 }
 
-static ngx_int_t apply_rules(ngx_http_request_t *r)
+static bool has_body(const ngx_http_request_t *r)
+{
+    return r->headers_in.content_length_n > 0 || r->headers_in.chunked;
+}
+
+/* Not inline, so that a request without rules does not pay for the stack frame. */
+static __attribute__((noinline)) ngx_int_t apply_site_rules(ngx_http_request_t *r)
 {
     if (ngx_http_hivemind_is_login_check(r)) {
         return ngx_http_hivemind_prepare_login_check(r);
@@ -528,7 +535,7 @@ static ngx_int_t apply_rules(ngx_http_request_t *r)
     if (status != NGX_OK || r != r->main) {
         return status == NGX_OK ? NGX_DECLINED : status;
     }
-    if (r->headers_in.content_length_n > 0 || r->headers_in.chunked) {
+    if (has_body(r)) {
         status = ngx_http_hivemind_limit_body(r, site);
         if (status != NGX_OK) {
             return status;
@@ -536,6 +543,15 @@ static ngx_int_t apply_rules(ngx_http_request_t *r)
     }
     bool may_redirect = site && (site->target.size || site->has_options);
     return may_redirect ? ngx_http_hivemind_apply_redirects(r, site) : NGX_DECLINED;
+}
+
+static ngx_int_t apply_rules(ngx_http_request_t *r)
+{
+    if (hm_table_has_rules(&ngx_hivemind_table) || r != r->main || has_body(r)) {
+        return apply_site_rules(r);
+    }
+    ngx_http_set_ctx(r, &without_headers, ngx_http_hivemind_module);
+    return NGX_DECLINED;
 }
 
 /* The handler is the last one before the access phase. That is after `return` and `real_ip`, and

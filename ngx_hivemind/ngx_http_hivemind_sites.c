@@ -138,6 +138,9 @@ static ngx_int_t follow_tls_names(ngx_conf_t *cf, const ngx_http_core_main_conf_
 static ngx_int_t choose_by_host(ngx_http_request_t *r)
 {
     const ngx_http_connection_t *hc = r->http_connection;
+    if (hc->addr_conf->virtual_names == NULL) { /* the port has only one server */
+        return NGX_DECLINED;
+    }
     const ngx_http_core_srv_conf_t *now = ngx_http_get_module_srv_conf(r, ngx_http_core_module);
     const ngx_http_core_srv_conf_t *server =
         now == hc->addr_conf->default_server ? server_of_site(hc, r->headers_in.server) : NULL;

@@ -494,7 +494,7 @@ static bool read_target(ngx_http_request_t *r, struct upstream_conf *upstream,
     bool may_exist = ngx_hivemind_set_target(&upstream->common, *value, target);
     target->router = upstream->router;
     target->router.counts = upstream->is_routed ? ngx_hivemind_counts : NULL;
-    if (upstream->client.value.data &&
+    if (upstream->client.lengths && /* `router` already has a constant location */
         ngx_http_complex_value(r, &upstream->client, &client) == NGX_OK) {
         (void)read_location(&client, &target->router);
     }
@@ -553,8 +553,6 @@ static ngx_int_t init_peer(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *
     peer->pool = r->pool;
     peer->group = &us->host;
     peer->watch = poll_active_request;
-    request->has_connection_auth = ngx_http_hivemind_has_connection_auth(r);
-    peer->kind = kind_of_connection(request);
 
     bool may_exist = read_target(r, upstream, &peer->target, &peer->value);
     bool is_login_check = ngx_http_hivemind_is_login_check(r);
@@ -576,7 +574,11 @@ static ngx_int_t init_peer(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *
     }
     request->outcome.is_preview = peer->target.tag && upstream->tag.lengths;
     disable_ambiguous_caching(r, upstream);
-    ngx_int_t loop = may_exist ? ngx_http_hivemind_mark(r, &peer->target.service) : NGX_OK;
+    u_char *line_end = ngx_http_hivemind_find_request_line_end(r->upstream);
+    request->has_connection_auth = ngx_http_hivemind_has_connection_auth(r, line_end);
+    peer->kind = kind_of_connection(request);
+    ngx_int_t loop =
+        may_exist ? ngx_http_hivemind_mark(r, &peer->target.service, line_end) : NGX_OK;
     if (loop == NGX_ERROR) {
         return NGX_ERROR;
     }
