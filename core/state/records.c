@@ -8,21 +8,36 @@
 #include <hivemind/module.h>
 #include <string.h>
 
-static int compare_record(const struct hm_record *record, const struct hm_name *scope,
-                          struct hm_bytes key)
-{
-    int order = strcmp(record->scope.text, scope->text);
-    return order ? order : hm_bytes_compare(record->key, key);
-}
-
 /* Returns the index of a record, or its insertion point. */
 static size_t find_index(const struct hm_records *records, const struct hm_name *scope,
                          struct hm_bytes key, bool *found)
 {
-    size_t index =
-        HM_SEARCH(records->count, at, compare_record(records->items[at], scope, key) < 0);
-    *found = index < records->count && compare_record(records->items[index], scope, key) == 0;
-    return index;
+    size_t low = 0, high = records->count;
+    bool is_low_in_scope = false, is_high_in_scope = false;
+    while (low < high) {
+        size_t at = low + (high - low) / 2;
+        const struct hm_record *record = records->items[at];
+        /* Between two records of the scope, only the keys differ. */
+        int order =
+            is_low_in_scope && is_high_in_scope ? 0 : strcmp(record->scope.text, scope->text);
+        bool is_in_scope = order == 0;
+        if (is_in_scope) {
+            order = hm_bytes_compare(record->key, key);
+        }
+        if (order == 0) {
+            *found = true;
+            return at;
+        }
+        if (order < 0) {
+            low = at + 1;
+            is_low_in_scope = is_in_scope;
+        } else {
+            high = at;
+            is_high_in_scope = is_in_scope;
+        }
+    }
+    *found = false;
+    return low;
 }
 
 const struct hm_record *hm_records_find(const struct hm_records *records,
