@@ -92,6 +92,17 @@ struct hm_compared_name *hm_compared_sites_name(struct hm_compared_sites *sites,
     return loaded;
 }
 
+bool hm_compared_names_are_new_and_alike(const struct hm_compared_name *a,
+                                         const struct hm_compared_name *b)
+{
+    if (a->rules[HM_BEFORE] || b->rules[HM_BEFORE] || !a->rules[HM_AFTER] || !b->rules[HM_AFTER]) {
+        return false;
+    }
+    struct hm_name_rules renamed = *a->rules[HM_AFTER];
+    renamed.site.name = b->name;
+    return are_rules_equal(&renamed, b->rules[HM_AFTER]);
+}
+
 static bool is_declared_site(const struct hm_name_rules *rules)
 {
     return rules && rules->traits & HM_SITE_DECLARED && rules->target.size == 0;

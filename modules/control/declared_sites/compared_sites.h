@@ -37,6 +37,10 @@ struct hm_compared_name {
 /* Returns true if the name is a site with an allowlist or a login, and its declaration ends. */
 bool hm_compared_name_loses_allowlist(const struct hm_compared_name *name);
 
+/* Returns true if the change creates both names, with the same rules, as from a template. */
+bool hm_compared_names_are_new_and_alike(const struct hm_compared_name *a,
+                                         const struct hm_compared_name *b);
+
 /* Instances of one service that serve the same names. A service without instances has one empty
  * group for its future instances, so that the order of a deployment does not hide an open page. */
 struct hm_instance_group {

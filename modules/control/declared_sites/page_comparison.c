@@ -15,6 +15,7 @@ struct pages {
     bool has_login; /* some name had a login before; loaded with the boundaries */
     /* The results of search_page, because the sites of a service are often alike. */
     struct hm_text_map searches;
+    size_t witness_count; /* the searches with a result, including repeated searches */
 };
 
 static struct hm_arena *arena_of(const struct pages *pages)
@@ -171,7 +172,11 @@ static const struct hm_site_location *search_page(struct pages *pages, enum hm_c
         *witness = find_witness(pages, side, subject, restrictions);
         hm_text_map_insert(&pages->searches, hm_buf_view(&key), arena_of(pages))->value = witness;
     }
-    return witness->rules ? witness : NULL;
+    if (!witness->rules) {
+        return NULL;
+    }
+    pages->witness_count++;
+    return witness;
 }
 
 /* ---- one path of a subject ---- */
@@ -410,8 +415,14 @@ void hm_pages_compare(struct hm_compared_sites *sites, const struct hm_compared_
         size_t count = 0;
         HM_AUTO_FREE struct hm_compared_name **subjects =
             hm_compared_sites_list_subjects(sites, service, pages.group, &count);
+        const struct hm_compared_name *harmless = NULL; /* the last subject without a finding */
         for (size_t i = 0; i < count && !hm_compared_sites_is_exhausted(sites); i++) {
+            if (harmless && hm_compared_names_are_new_and_alike(harmless, subjects[i])) {
+                continue;
+            }
+            size_t witness_count = pages.witness_count;
             check_subject(&pages, subjects[i]);
+            harmless = pages.witness_count == witness_count ? subjects[i] : NULL;
         }
         hm_text_map_fini(&pages.boundaries);
         hm_text_map_fini(&pages.searches);

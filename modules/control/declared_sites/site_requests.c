@@ -4,7 +4,7 @@
 #include "core/node/module_sites.h"
 #include "core/state/feature_gate.h"
 #include "core/state/feature_hold.h"
-#include "core/state/site_changes.h"
+#include "core/wire/site_requests.h"
 #include "modules/control/nginx_fanout.h"
 #include "modules/lib/nginx_protocol/requests.h"
 
@@ -129,17 +129,11 @@ void hm_site_requests_on_change(struct hm_site_requests *requests, struct hm_mod
                                 const struct hm_role_request *request)
 {
     HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_site_batch, batch);
     struct hm_sites_command command;
     if (!hm_site_requests_accept(ctx, request, &arena, &command)) {
         return;
     }
-    if (!hm_state_accepts_sites(hm_module_state_machine(ctx), &command.request, &batch)) {
-        send_report(ctx, request->token,
-                    &(struct hm_sites_report){.status = (uint16_t)batch.status,
-                                              .reason = hm_buf_view(&batch.reason),
-                                              .refusal = batch.refusal});
-    } else if (requests->count == PENDING_MAX) {
+    if (requests->count == PENDING_MAX) {
         report_error(ctx, request->token, HM_BUSY, "too many pending site changes: try again");
     } else {
         submit_command(requests, ctx, request->token, &command);

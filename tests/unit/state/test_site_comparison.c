@@ -203,6 +203,16 @@ TEST(a_second_site_must_state_the_restricted_prefix, set_up, tear_down)
     ASSERT_CHANGE(SITE("c", "shop", "any", ""), "");
 }
 
+TEST(each_new_site_of_a_template_has_its_own_finding, set_up, tear_down)
+{
+#define GUARDED "routes: [" ADMIN_ROUTE "]"
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(GUARDED_SHOP, "");
+    ASSERT_CHANGE(SITE("a", "shop", "any", GUARDED) SITE("b", "shop", "any", GUARDED)
+                      SITE("c", "shop", "any", "") SITE("d", "shop", "any", ""),
+                  "side_effect c/admin, side_effect d/admin, bypassed a/admin, bypassed b/admin");
+}
+
 TEST(a_stated_opening_only_warns, set_up, tear_down)
 {
     add_instance("shop", "", "");
