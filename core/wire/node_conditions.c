@@ -42,9 +42,14 @@ static unsigned parse_names(struct hm_bytes list)
     return conditions;
 }
 
+struct hm_bytes hm_status_field(const struct hm_status_reply *reply, const char *key)
+{
+    const struct hm_pair *field =
+        HM_FIND(reply->details, reply->details_count, one, hm_text_is(one->key, key));
+    return field ? field->value : hm_bytes_of_text("");
+}
+
 unsigned hm_node_conditions_read(const struct hm_status_reply *reply)
 {
-    const struct hm_pair *list = HM_FIND(reply->details, reply->details_count, field,
-                                         hm_text_is(field->key, HM_NODE_CONDITIONS_FIELD));
-    return list ? parse_names(list->value) : 0;
+    return parse_names(hm_status_field(reply, HM_NODE_CONDITIONS_FIELD));
 }

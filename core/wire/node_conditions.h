@@ -29,3 +29,6 @@ enum hm_node_condition {
 void hm_node_conditions_print(unsigned conditions, struct hm_buf *out);
 /* Returns the conditions that a node reports, and 0 for a zeroed reply. Ignores unknown names. */
 unsigned hm_node_conditions_read(const struct hm_status_reply *reply);
+
+/* Returns the value of a status field, or an empty value if the reply lacks the field. */
+struct hm_bytes hm_status_field(const struct hm_status_reply *reply, const char *key);

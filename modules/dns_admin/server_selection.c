@@ -5,6 +5,7 @@
 #include "core/wire/message.h"
 #include "modules/lib/installed_software/dns_probe.h"
 #include "modules/lib/provisioning/nginx_generator.h"
+#include "modules/lib/provisioning/service_readiness.h"
 
 #include <string.h>
 
@@ -17,21 +18,8 @@ static bool query_dns_members(const struct hm_setup_plan *plan, struct hm_arena 
                               struct hm_message *reply)
 {
     const struct hm_message query = HM_MSG(members_query, .role = hm_name_of("dns"), .all = true);
-    struct hm_control_client client;
-    HM_LOCAL(hm_buf, socket);
-    HM_LOCAL(hm_buf, error);
-    if (hm_setup_has_daemon(plan)) {
-        hm_setup_find_socket(plan, &socket);
-    } else {
-        hm_control_path(hm_setup_name_nginx(plan).text, &socket);
-    }
-    if (hm_control_connect(hm_buf_text(&socket), &client, &error) != HM_OK) {
-        return false;
-    }
-    enum hm_status status =
-        hm_control_request(&client, &query, REQUEST_MS, HM_MSG_members_reply, arena, reply);
-    hm_control_close(&client);
-    return status == HM_OK && reply->members_reply.status == HM_OK;
+    return hm_setup_query_members(plan, &query, REQUEST_MS, arena, reply) &&
+           reply->members_reply.status == HM_OK;
 }
 
 /* Stores the plan's zones for which the server answers in `zones`, and returns their number. Stops

@@ -223,15 +223,14 @@ static void print_failure(const struct hm_buf *error, const struct timespec *sta
 static int find_node_pid(const struct hm_setup_plan *plan)
 {
     HM_LOCAL(hm_buf, path);
-    HM_LOCAL(hm_buf, ignored);
     struct hm_control_client client;
-    struct ucred peer = {0};
+    pid_t pid = 0;
     hm_control_path(hm_setup_name_nginx(plan).text, &path);
-    if (hm_control_connect(hm_buf_text(&path), &client, &ignored) == HM_OK) {
-        (void)getsockopt(client.fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer});
+    if (hm_control_connect(hm_buf_text(&path), &client, NULL) == HM_OK) {
+        pid = hm_control_listener_pid(&client);
         hm_control_close(&client);
     }
-    return peer.pid;
+    return pid;
 }
 
 /* Starts nginx, or reloads it, which loses no requests. Also reloads if nginx is older than the

@@ -25,9 +25,8 @@
 
 static bool open_live(const char *path, struct hm_client *client)
 {
-    HM_LOCAL(hm_buf, error);
     *client = (struct hm_client){.timeout_ms = QUERY_MS};
-    return hm_control_connect(path, &client->control, &error) == HM_OK;
+    return hm_control_connect(path, &client->control, NULL) == HM_OK;
 }
 
 /* Finds out whether this machine is the only member, as after an `init` by mistake. Returns the

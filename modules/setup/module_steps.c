@@ -14,11 +14,11 @@ static bool has_role(const struct hm_setup_plan *plan, const struct hm_name *rol
 static int run_steps(const struct hm_setup_plan *plan, const struct hm_admin_module *module)
 {
     HM_LOCAL(hm_buf, socket);
-    HM_LOCAL(hm_buf, ignored); /* without systemd, the node may not be running yet */
     struct hm_control_client client;
     int code = EXIT_OK;
     hm_setup_find_socket(plan, &socket);
-    bool is_running = hm_control_connect(hm_buf_text(&socket), &client, &ignored) == HM_OK;
+    /* Without systemd, the node may not be running yet. */
+    bool is_running = hm_control_connect(hm_buf_text(&socket), &client, NULL) == HM_OK;
     for (const struct hm_admin_step *step = module->hooks->setup_steps;
          step->name && code == EXIT_OK; step++) {
         struct hm_admin_call call = {.role = module->name,

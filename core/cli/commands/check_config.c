@@ -225,19 +225,12 @@ enum hm_status hm_query_restarts(const char *socket, const char *file, struct hm
 {
     struct hm_message query = HM_MSG(settings_query, .file = hm_bytes_of_text(file));
     struct hm_message reply;
-    struct hm_control_client client;
     HM_LOCAL(hm_arena, arena);
-    if (hm_control_connect(socket, &client, keys) != HM_OK) {
-        hm_buf_clear(keys);
+    if (!hm_control_query(socket, &query, ANSWER_MS, HM_MSG_answer, &arena, &reply)) {
         return HM_NOT_FOUND;
     }
-    enum hm_status status = HM_NOT_FOUND;
-    if (hm_control_request(&client, &query, ANSWER_MS, HM_MSG_answer, &arena, &reply) == HM_OK) {
-        status = (enum hm_status)reply.answer.status;
-        hm_buf_append(keys, reply.answer.reason.data, reply.answer.reason.size);
-    }
-    hm_control_close(&client);
-    return status;
+    hm_buf_append(keys, reply.answer.reason.data, reply.answer.reason.size);
+    return (enum hm_status)reply.answer.status;
 }
 
 /* Prints the command that restarts the node, if the file's path determines its systemd unit. */

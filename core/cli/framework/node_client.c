@@ -77,12 +77,11 @@ static void classify_node(struct nodes *kinds, const char *socket,
                           const struct hm_machine_daemon *daemon)
 {
     struct hm_control_client client;
-    HM_LOCAL(hm_buf, error);
     enum node_kind kind = DEAD;
     if (daemon) {
         kind = daemon->is_in_use ? DAEMON : GUESSED;
     }
-    enum hm_status status = hm_control_connect(socket, &client, &error);
+    enum hm_status status = hm_control_connect(socket, &client, NULL);
     if (status == HM_OK) {
         kind = kind != DAEMON && hm_control_is_of_nginx(&client) ? NGINX : DAEMON;
         hm_control_close(&client);

@@ -76,14 +76,11 @@ static void check_data_directory(struct search *search, const char *directory)
 
 static void check_socket(struct search *search, const char *path)
 {
-    HM_LOCAL(hm_buf, ignored);
     struct hm_control_client client;
-    struct ucred peer = {0};
-    socklen_t size = sizeof peer;
-    if (hm_control_connect(path, &client, &ignored) == HM_OK) {
-        (void)getsockopt(client.fd, SOL_SOCKET, SO_PEERCRED, &peer, &size);
+    if (hm_control_connect(path, &client, NULL) == HM_OK) {
+        pid_t pid = hm_control_listener_pid(&client);
         hm_control_close(&client);
-        report_if_sibling_node(search, peer.pid, "control socket", path, "`name` or `socket`");
+        report_if_sibling_node(search, pid, "control socket", path, "`name` or `socket`");
     }
 }
 

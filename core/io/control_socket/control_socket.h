@@ -73,7 +73,7 @@ struct hm_control_client {
 };
 
 /* Connects to a node. Returns HM_UNREACHABLE if no node listens at `path`, or HM_DENIED without
- * permission, with a message in `error`. */
+ * permission, with a message in `error`, which may be NULL. */
 HM_MUST_USE enum hm_status hm_control_connect(const char *path, struct hm_control_client *out,
                                               struct hm_buf *error);
 /* Returns true if the socket belongs to a node in nginx, based on the name of the process that
@@ -81,6 +81,8 @@ HM_MUST_USE enum hm_status hm_control_connect(const char *path, struct hm_contro
  * closes with its process, but the nginx master keeps the socket open until the next node
  * process listens. */
 bool hm_control_is_of_nginx(const struct hm_control_client *client);
+/* Returns the process that listens on the connection's socket, or 0 if that process is unknown. */
+pid_t hm_control_listener_pid(const struct hm_control_client *client);
 /* Returns true if a node in nginx accepts connections on this machine. Unless `out` is NULL, it
  * receives the open connection. */
 bool hm_control_find_nginx(struct hm_control_client *out);
@@ -104,3 +106,8 @@ HM_MUST_USE enum hm_status hm_control_request(struct hm_control_client *client,
                                               enum hm_message_kind want, struct hm_arena *arena,
                                               struct hm_message *answer);
 void hm_control_close(struct hm_control_client *client);
+/* Connects to the node at `path`, sends one request like hm_control_request, and disconnects.
+ * Returns false if the node is unreachable, or does not respond with the kind `want`. */
+HM_MUST_USE bool hm_control_query(const char *path, const struct hm_message *question,
+                                  hm_ms timeout, enum hm_message_kind want, struct hm_arena *arena,
+                                  struct hm_message *answer);

@@ -24,6 +24,10 @@ enum hm_status hm_control_connect(const char *path, struct hm_control_client *ou
 {
     struct sockaddr_un name = {.sun_family = AF_UNIX};
     const struct timeval timeout = {.tv_sec = SEND_TIMEOUT_S};
+    HM_LOCAL(hm_buf, ignored);
+    if (!error) {
+        error = &ignored;
+    }
     if (strlen(path) >= sizeof name.sun_path) {
         hm_buf_printf(error,
                       "cannot connect to a node at %s: the socket path is longer than %zu bytes",
@@ -51,29 +55,34 @@ enum hm_status hm_control_connect(const char *path, struct hm_control_client *ou
     return HM_OK;
 }
 
-bool hm_control_is_of_nginx(const struct hm_control_client *client)
+pid_t hm_control_listener_pid(const struct hm_control_client *client)
 {
     struct ucred peer = {0};
-    socklen_t size = sizeof peer;
+    (void)getsockopt(client->fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer});
+    return peer.pid;
+}
+
+bool hm_control_is_of_nginx(const struct hm_control_client *client)
+{
     char name[HM_PROGRAM_NAME_BYTES];
-    if (getsockopt(client->fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0 || peer.pid <= 0) {
+    pid_t pid = hm_control_listener_pid(client);
+    if (pid <= 0) {
         return false;
     }
-    if (kill(peer.pid, 0) != 0 && errno == ESRCH) {
+    if (kill(pid, 0) != 0 && errno == ESRCH) {
         return true;
     }
-    hm_port_lookup_program(peer.pid, name);
+    hm_port_lookup_program(pid, name);
     return strcmp(name, "nginx") == 0;
 }
 
 bool hm_control_find_nginx(struct hm_control_client *out)
 {
     HM_AUTO(globfree) glob_t found = hm_control_list();
-    HM_LOCAL(hm_buf, error);
     bool runs = false;
     for (size_t i = 0; i < found.gl_pathc && !runs; i++) {
         struct hm_control_client client;
-        if (hm_control_connect(found.gl_pathv[i], &client, &error) == HM_OK) {
+        if (hm_control_connect(found.gl_pathv[i], &client, NULL) == HM_OK) {
             runs = hm_control_is_of_nginx(&client);
             if (runs && out) {
                 *out = client;
@@ -242,4 +251,16 @@ void hm_control_close(struct hm_control_client *client)
 {
     close(client->fd);
     client->fd = -1;
+}
+
+bool hm_control_query(const char *path, const struct hm_message *question, hm_ms timeout,
+                      enum hm_message_kind want, struct hm_arena *arena, struct hm_message *answer)
+{
+    struct hm_control_client client;
+    if (hm_control_connect(path, &client, NULL) != HM_OK) {
+        return false;
+    }
+    enum hm_status status = hm_control_request(&client, question, timeout, want, arena, answer);
+    hm_control_close(&client);
+    return status == HM_OK;
 }

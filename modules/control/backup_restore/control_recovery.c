@@ -151,9 +151,8 @@ static int rejoin_running_node(struct hm_invocation *invocation, const struct hm
 
 static bool is_stopped(const char *socket)
 {
-    HM_LOCAL(hm_buf, error);
     struct hm_control_client client;
-    enum hm_status status = hm_control_connect(socket, &client, &error);
+    enum hm_status status = hm_control_connect(socket, &client, NULL);
     if (status == HM_OK) {
         hm_control_close(&client);
     }

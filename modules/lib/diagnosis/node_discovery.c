@@ -89,13 +89,10 @@ static int find_pid_by_file(const struct hm_doctor *doctor)
 static bool connect_at(struct hm_doctor *doctor, const char *socket)
 {
     HM_LOCAL(hm_buf, error);
-    struct ucred peer = {0};
-    socklen_t size = sizeof peer;
     enum hm_status status = hm_control_connect(socket, &doctor->client, &error);
     doctor->answers = status == HM_OK;
     if (status == HM_OK) {
-        (void)getsockopt(doctor->client.fd, SOL_SOCKET, SO_PEERCRED, &peer, &size);
-        doctor->pid = peer.pid;
+        doctor->pid = hm_control_listener_pid(&doctor->client);
     } else if (status != HM_UNREACHABLE) {
         snprintf(doctor->refused, sizeof doctor->refused, "%s", hm_buf_text(&error));
     }

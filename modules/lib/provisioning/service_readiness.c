@@ -49,9 +49,8 @@ bool hm_setup_node_runs(const struct hm_setup_plan *plan)
 {
     struct hm_control_client client;
     HM_LOCAL(hm_buf, path);
-    HM_LOCAL(hm_buf, error);
     hm_setup_find_socket(plan, &path);
-    bool runs = hm_control_connect((const char *)path.data, &client, &error) == HM_OK;
+    bool runs = hm_control_connect((const char *)path.data, &client, NULL) == HM_OK;
     if (runs) {
         hm_control_close(&client);
     }
@@ -115,9 +114,8 @@ static enum hm_status query_and_close(struct hm_control_client *client, struct h
 /* Like query_and_close, for the node at `socket`. Returns HM_UNREACHABLE if it is not running. */
 static enum hm_status query_summary_at(const char *socket, struct hm_buf *why, unsigned *conditions)
 {
-    HM_LOCAL(hm_buf, error);
     struct hm_control_client client;
-    return hm_control_connect(socket, &client, &error) == HM_OK
+    return hm_control_connect(socket, &client, NULL) == HM_OK
                ? query_and_close(&client, why, conditions)
                : HM_UNREACHABLE;
 }
@@ -153,9 +151,8 @@ bool hm_setup_is_nginx_clone(void)
 /* Returns true if a control node has reported to the node at `socket` that its key is revoked. */
 static bool reports_revocation(const char *socket)
 {
-    HM_LOCAL(hm_buf, error);
     struct hm_control_client client;
-    return hm_control_connect(socket, &client, &error) == HM_OK &&
+    return hm_control_connect(socket, &client, NULL) == HM_OK &&
            query_flag_and_close(&client, "joining.revoked");
 }
 
@@ -174,17 +171,10 @@ enum hm_status hm_setup_query_any_nginx(struct hm_buf *why)
 static bool reaches_control(const char *socket)
 {
     HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_buf, error);
-    struct hm_control_client client;
     struct hm_message reply;
-    if (hm_control_connect(socket, &client, &error) != HM_OK) {
-        return false;
-    }
-    bool reaches = hm_control_request(&client, &HM_MSG(control_query), REFUSED_MS,
-                                      HM_MSG_control_reply, &arena, &reply) == HM_OK &&
-                   reply.control_reply.reporter.size;
-    hm_control_close(&client);
-    return reaches;
+    return hm_control_query(socket, &HM_MSG(control_query), REFUSED_MS, HM_MSG_control_reply,
+                            &arena, &reply) &&
+           reply.control_reply.reporter.size;
 }
 
 struct hm_setup_existing_node hm_setup_inspect_node(void)
@@ -252,30 +242,29 @@ bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, 
     return status == HM_OK;
 }
 
-uint32_t hm_setup_query_feature_level(const struct hm_setup_plan *plan)
+bool hm_setup_query_members(const struct hm_setup_plan *plan, const struct hm_message *query,
+                            hm_ms timeout, struct hm_arena *arena, struct hm_message *reply)
 {
-    HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, path);
-    HM_LOCAL(hm_buf, error);
-    const struct hm_message query = HM_MSG(members_query, .role = hm_name_of("control"));
-    struct hm_control_client client;
-    struct hm_message reply;
-    uint32_t level = HM_FEATURE_LEVEL;
     if (hm_setup_has_daemon(plan)) {
         hm_setup_find_socket(plan, &path);
     } else {
         hm_control_path(hm_setup_name_nginx(plan).text, &path);
     }
-    if (hm_control_connect(hm_buf_text(&path), &client, &error) != HM_OK) {
-        return level;
-    }
-    if (hm_control_request(&client, &query, MEMBERS_MS, HM_MSG_members_reply, &arena, &reply) ==
-        HM_OK) {
+    return hm_control_query(hm_buf_text(&path), query, timeout, HM_MSG_members_reply, arena, reply);
+}
+
+uint32_t hm_setup_query_feature_level(const struct hm_setup_plan *plan)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_message query = HM_MSG(members_query, .role = hm_name_of("control"));
+    struct hm_message reply;
+    uint32_t level = HM_FEATURE_LEVEL;
+    if (hm_setup_query_members(plan, &query, MEMBERS_MS, &arena, &reply)) {
         HM_EACH(reply.members_reply.members, reply.members_reply.members_count, view) {
             level = hm_min(level, (uint32_t)view->member.feature);
         }
     }
-    hm_control_close(&client);
     return level;
 }
 
@@ -381,7 +370,6 @@ static bool nginx_uses_stored_key(const struct hm_setup_plan *plan)
     HM_LOCAL(hm_buf, error);
     HM_LOCAL(hm_node_key, key);
     struct hm_key seed;
-    struct hm_control_client client;
     struct hm_message reply;
     if (hm_setup_read_node_key(HM_SETUP_NGINX_DATA "/node", &seed, &error) != HM_OK) {
         return false;
@@ -389,16 +377,9 @@ static bool nginx_uses_stored_key(const struct hm_setup_plan *plan)
     hm_node_key_init(&key, seed.bytes);
     hm_key_wipe(&seed);
     hm_control_path(hm_setup_name_nginx(plan).text, &path);
-    if (hm_control_connect(hm_buf_text(&path), &client, &error) != HM_OK) {
-        return false;
-    }
-    bool uses = hm_control_request(&client, &HM_MSG(status_query), ANSWER_MS, HM_MSG_status_reply,
-                                   &arena, &reply) == HM_OK &&
-                HM_FIND(reply.status_reply.details, reply.status_reply.details_count, field,
-                        hm_text_is(field->key, "node_key") &&
-                            hm_text_is(field->value, HM_ID_TEXT(&key.id)));
-    hm_control_close(&client);
-    return uses;
+    return hm_control_query(hm_buf_text(&path), &HM_MSG(status_query), ANSWER_MS,
+                            HM_MSG_status_reply, &arena, &reply) &&
+           hm_text_is(hm_status_field(&reply.status_reply, "node_key"), HM_ID_TEXT(&key.id));
 }
 
 bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t timeout_ms)

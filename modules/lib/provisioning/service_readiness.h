@@ -12,6 +12,9 @@ bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, 
 /* Returns the lowest feature level that a control node reports, which is the previous release's
  * level during an upgrade hold. Returns this release's level if the local node does not respond. */
 uint32_t hm_setup_query_feature_level(const struct hm_setup_plan *plan);
+/* Sends a members_query to this machine's daemon or, without a daemon, to its nginx node. */
+bool hm_setup_query_members(const struct hm_setup_plan *plan, const struct hm_message *query,
+                            hm_ms timeout, struct hm_arena *arena, struct hm_message *reply);
 /* Waits until this DNS server answers for the plan's zones. It may be the node's own, or one that
  * forwards them. */
 bool hm_setup_await_dns(const struct hm_setup_plan *plan, const struct hm_addr *server,

@@ -4,6 +4,7 @@
 #include "core/io/control_socket/control_socket.h"
 #include "core/io/os/text_file.h"
 #include "core/local_system/systemd.h"
+#include "core/wire/node_conditions.h"
 #include "modules/lib/installed_software/nginx_install.h"
 #include "modules/lib/nginx_config/config_tree.h"
 #include "modules/setup/setup.h"
@@ -220,9 +221,8 @@ bool hm_key_readers_discover(struct hm_key_readers *readers, struct hm_buf *erro
 
 static bool connect_to_node(const struct hm_key_reader *reader, struct hm_control_client *out)
 {
-    HM_LOCAL(hm_buf, ignored);
     if (*reader->socket) {
-        return hm_control_connect(reader->socket, out, &ignored) == HM_OK;
+        return hm_control_connect(reader->socket, out, NULL) == HM_OK;
     }
     return reader->kind == HM_READER_NGINX && hm_control_find_nginx(out);
 }
@@ -230,20 +230,8 @@ static bool connect_to_node(const struct hm_key_reader *reader, struct hm_contro
 static uint32_t read_key_id(const struct hm_status_reply *reply, const char *key)
 {
     char digits[16];
-    const struct hm_pair *field =
-        HM_FIND(reply->details, reply->details_count, one, hm_text_is(one->key, key));
-    bool is_present = field && hm_text_copy(field->value, digits, sizeof digits);
-    return is_present ? (uint32_t)strtoul(digits, NULL, 16) : 0;
-}
-
-static struct hm_id read_node_id(const struct hm_status_reply *reply)
-{
-    const struct hm_pair *field =
-        HM_FIND(reply->details, reply->details_count, one, hm_text_is(one->key, "id"));
-    struct hm_id id;
-    return field && hm_id_parse((const char *)field->value.data, field->value.size, &id)
-               ? id
-               : (struct hm_id){{0}};
+    (void)hm_text_copy(hm_status_field(reply, key), digits, sizeof digits);
+    return (uint32_t)strtoul(digits, NULL, 16);
 }
 
 struct hm_key_reader_status hm_key_reader_query(const struct hm_key_reader *reader)
@@ -260,7 +248,8 @@ struct hm_key_reader_status hm_key_reader_query(const struct hm_key_reader *read
     hm_control_close(&client);
     if (status.responds) {
         status.is_healthy = reply.status_reply.status == HM_OK;
-        status.id = read_node_id(&reply.status_reply);
+        struct hm_bytes id = hm_status_field(&reply.status_reply, "id");
+        (void)!hm_id_parse((const char *)id.data, id.size, &status.id);
         status.key_id = read_key_id(&reply.status_reply, "cluster_key");
         status.second_key_id = read_key_id(&reply.status_reply, "cluster_key.second");
         snprintf(status.summary, sizeof status.summary, "%.*s",

@@ -17,16 +17,12 @@
 
 bool hm_may_declare_service(const struct hm_invocation *invocation)
 {
-    struct ucred listener = {0};
-    socklen_t size = sizeof listener;
     struct hm_unit unit = {0};
     if (geteuid() != 0 || !hm_systemd_runs()) {
         return false;
     }
     hm_unit_query(UNIT, &unit);
-    return getsockopt(invocation->client.control.fd, SOL_SOCKET, SO_PEERCRED, &listener, &size) ==
-               0 &&
-           unit.pid != 0 && listener.pid == unit.pid;
+    return unit.pid != 0 && hm_control_listener_pid(&invocation->client.control) == unit.pid;
 }
 
 /* Validates the configuration and prints all errors, because systemd would show only the first. */
