@@ -27,7 +27,7 @@ static int open_plain(const char *path, struct stat *about)
 {
     char opened[sizeof "/proc/self/fd/-2147483648"];
     struct stat link = {0};
-    int path_fd = open(path, O_PATH | O_CLOEXEC | O_NOFOLLOW);
+    HM_AUTO_CLOSE int path_fd = open(path, O_PATH | O_CLOEXEC | O_NOFOLLOW);
     if (path_fd >= 0 && fstat(path_fd, &link) == 0 && S_ISLNK(link.st_mode)) {
         close(path_fd);
         path_fd = open(path, O_PATH | O_CLOEXEC);
@@ -38,9 +38,7 @@ static int open_plain(const char *path, struct stat *about)
     snprintf(opened, sizeof opened, "/proc/self/fd/%d", path_fd);
     bool is_plain = fstat(path_fd, about) == 0 && S_ISREG(about->st_mode);
     errno = is_plain ? EXDEV : EINVAL;
-    int fd = is_plain && may_link(&link, about) ? open(opened, O_RDONLY | O_CLOEXEC) : -1;
-    hm_close(path_fd);
-    return fd;
+    return is_plain && may_link(&link, about) ? open(opened, O_RDONLY | O_CLOEXEC) : -1;
 }
 
 const char *hm_plain_file_read(const char *path, size_t max_bytes, struct hm_buf *out,

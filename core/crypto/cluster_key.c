@@ -44,7 +44,7 @@ static bool parse_line(struct hm_bytes text, size_t *at, uint8_t key[HM_KEY_BYTE
 
 enum hm_status hm_key_parse(struct hm_bytes text, struct hm_key *out)
 {
-    struct hm_key key = {0};
+    HM_AUTO(hm_key_wipe) struct hm_key key = {0};
     size_t at = 0;
     bool is_valid = parse_line(text, &at, key.bytes, key.root);
     if (is_valid && at < text.size) {
@@ -53,7 +53,6 @@ enum hm_status hm_key_parse(struct hm_bytes text, struct hm_key *out)
     if (is_valid) {
         *out = key;
     }
-    hm_key_wipe(&key);
     return is_valid ? HM_OK : HM_BAD_BYTES;
 }
 
@@ -101,10 +100,8 @@ uint32_t hm_key_id(const struct hm_key *key)
 
 uint32_t hm_key_second_id(const struct hm_key *key)
 {
-    struct hm_key second;
-    uint32_t id = hm_key_second(key, &second) ? hm_key_id(&second) : 0;
-    hm_key_wipe(&second);
-    return id;
+    HM_AUTO(hm_key_wipe) struct hm_key second = {0};
+    return hm_key_second(key, &second) ? hm_key_id(&second) : 0;
 }
 
 void hm_key_derive(const struct hm_key *key, struct hm_bytes use, uint8_t out[HM_KEY_BYTES])

@@ -177,7 +177,7 @@ static enum hm_status read_content(const struct hm_token *token, struct hm_bytes
                                    struct hm_key *key, bool *has_key, struct hm_buf *out)
 {
     struct hm_reader in = hm_reader_of(content);
-    struct hm_key received = {{0}};
+    HM_AUTO(hm_key_wipe) struct hm_key received = {0};
     uint8_t hash[HM_TOKEN_HASH_BYTES];
     bool with_key = hm_get_u8(&in) == 1;
     struct hm_bytes key_part = hm_get_bytes(&in, KEY_PART_BYTES);
@@ -197,7 +197,6 @@ static enum hm_status read_content(const struct hm_token *token, struct hm_bytes
         *has_key = with_key;
         hm_buf_append(out, in.at, hm_reader_left(&in));
     }
-    hm_key_wipe(&received);
     return matches ? HM_OK : HM_UNSEALED;
 }
 

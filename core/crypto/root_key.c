@@ -25,7 +25,7 @@ bool hm_root_key_is_set(const struct hm_root_key *key)
 
 enum hm_status hm_root_key_parse(struct hm_bytes text, struct hm_root_key *out)
 {
-    struct hm_key seed = {0};
+    HM_AUTO(hm_key_wipe) struct hm_key seed = {0};
     if (text.size < PREFIX_BYTES || memcmp(text.data, PREFIX, PREFIX_BYTES) != 0) {
         return HM_BAD_BYTES;
     }
@@ -35,7 +35,6 @@ enum hm_status hm_root_key_parse(struct hm_bytes text, struct hm_root_key *out)
     if (is_valid) {
         hm_root_key_init(out, seed.bytes);
     }
-    hm_key_wipe(&seed);
     return is_valid ? HM_OK : HM_BAD_BYTES;
 }
 

@@ -113,9 +113,8 @@ static const uint8_t *find_cluster_key(const struct hm_key *key, uint32_t key_id
     if (key_id == hm_key_id(key)) {
         return key->bytes;
     }
-    struct hm_key second = {{0}};
+    HM_AUTO(hm_key_wipe) struct hm_key second = {0};
     bool is_second = hm_key_second(key, &second) && key_id == hm_key_id(&second);
-    hm_key_wipe(&second);
     return is_second ? key->second : NULL;
 }
 

@@ -102,12 +102,9 @@ static void choose_target(struct lite_lease *lease, hm_ms now)
 
 static bool is_target(struct lite_lease *lease, const struct hm_addr *addr)
 {
-    for (size_t i = 0; i < lease->holder_count + lease->join_count; i++) {
-        if (hm_addr_equal(&target_at(lease, i)->addr, addr)) {
-            return true;
-        }
-    }
-    return false;
+    return HM_FIND(lease->holders, lease->holder_count, holder,
+                   hm_addr_equal(&holder->addr, addr)) ||
+           HM_FIND(lease->joins, lease->join_count, join, hm_addr_equal(&join->addr, addr));
 }
 
 static size_t target_count(const struct lite_lease *lease)

@@ -158,9 +158,8 @@ static enum hm_status run_program(const char *const argv[], int input, uint32_t 
     if (pipe2(ends, O_CLOEXEC) != 0) {
         return HM_IO;
     }
-    char **environment = make_environment();
+    HM_AUTO_FREE char **environment = make_environment();
     int error = hm_child_process_start(path, argv, environment, input, ends[1], &pid);
-    hm_free(environment);
     close(ends[1]);
     (void)fcntl(ends[0], F_SETFL, O_NONBLOCK);
     enum hm_status status = error == 0 ? collect_output(pid, ends[0], timeout_ms, out) : HM_IO;
@@ -180,14 +179,12 @@ enum hm_status hm_program_run_with_input(const char *const argv[], struct hm_byt
                                          uint32_t timeout_ms, struct hm_program_result *out)
 {
     *out = (struct hm_program_result){0};
-    int file = memfd_create("input", MFD_CLOEXEC);
+    HM_AUTO_CLOSE int file = memfd_create("input", MFD_CLOEXEC);
     if (file < 0) {
         return HM_IO;
     }
     bool is_written = pwrite(file, input.data, input.size, 0) == (ssize_t)input.size;
-    enum hm_status status = is_written ? run_program(argv, file, timeout_ms, out) : HM_IO;
-    close(file);
-    return status;
+    return is_written ? run_program(argv, file, timeout_ms, out) : HM_IO;
 }
 
 bool hm_program_succeeds(const char *const argv[], uint32_t timeout_ms)

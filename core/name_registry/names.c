@@ -186,10 +186,8 @@ static bool add_to_page(void *context, const struct names_entry *entry)
         return false;
     }
     struct hm_names_item *item = &page->items[page->count++];
-    uint8_t *text = hm_arena_alloc(page->arena, name.size, 1);
-    memcpy(text, name.data, name.size);
     *item = item_of(entry);
-    item->name.data = text;
+    item->name = hm_arena_copy(page->arena, name);
     page->bytes += name.size + names_owner(entry).size + NAME_BYTES;
     return true;
 }

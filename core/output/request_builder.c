@@ -41,13 +41,10 @@ bool hm_request_builder_set(struct hm_message *request, const char *parameter,
                             const struct hm_conf_node *value)
 {
     const struct hm_struct_fields *all = hm_message_fields(request->kind);
-    HM_EACH(all->fields, all->count, field) {
-        if (accepts_type(field->name, parameter)) {
-            return set_field(field->type, (uint8_t *)hm_message_body(request) + field->offset,
-                             value);
-        }
-    }
-    return false;
+    const struct hm_field *field =
+        HM_FIND(all->fields, all->count, one, accepts_type(one->name, parameter));
+    return field &&
+           set_field(field->type, (uint8_t *)hm_message_body(request) + field->offset, value);
 }
 
 enum hm_status hm_answer_status(const struct hm_message *answer, struct hm_bytes *reason)

@@ -11,9 +11,7 @@
 void hm_text_table_put(struct hm_text_table *table, struct hm_bytes text)
 {
     char *cell = hm_alloc(text.size + 1, 1);
-    if (text.size) {
-        memcpy(cell, text.data, text.size);
-    }
+    (void)hm_text_copy(text, cell, text.size + 1);
     HM_APPEND(table->cells, table->count) = cell;
 }
 

@@ -101,10 +101,8 @@ static bool find_change(const struct hm_view *view, const struct hm_moved_host *
     hm_message_encode(&bytes, &message);
     bool differs = !known || !hm_bytes_equal(known->value, hm_buf_view(&bytes));
     if (differs) {
-        uint8_t *value = hm_arena_alloc(arena, bytes.size, 1);
-        memcpy(value, bytes.data, bytes.size);
         out->present = true;
-        out->value = (struct hm_bytes){value, bytes.size};
+        out->value = hm_arena_copy(arena, hm_buf_view(&bytes));
     }
     return differs;
 }

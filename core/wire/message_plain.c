@@ -27,10 +27,9 @@ static bool plain_text(struct hm_bytes *text, struct hm_arena *arena)
         return true;
     }
     if (arena) {
-        uint8_t *copy = hm_arena_alloc(arena, text->size, 1);
-        memcpy(copy, text->data, text->size);
+        char *copy = hm_arena_text(arena, (const char *)text->data, text->size);
         hm_utf8_make_plain(copy, text->size);
-        text->data = copy;
+        text->data = (const uint8_t *)copy;
     }
     return false;
 }

@@ -15,10 +15,8 @@
 
 static struct hm_bytes copy_text(struct hm_metrics *metrics, const char *text)
 {
-    size_t size = strnlen(text, TEXT_MAX);
-    uint8_t *copy = hm_arena_alloc(&metrics->arena, size + 1, 1);
-    memcpy(copy, text, size);
-    return (struct hm_bytes){copy, size};
+    return hm_arena_copy(&metrics->arena,
+                         (struct hm_bytes){(const uint8_t *)text, strnlen(text, TEXT_MAX)});
 }
 
 static bool is_called(const struct hm_metric_family *family, const char *name)

@@ -4,6 +4,8 @@
 #include "core/base/memory.h"
 #include "core/io/os/interface_addresses.h"
 
+#include <hivemind/system.h>
+
 #include <ctype.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -38,7 +40,7 @@ void hm_machine_names_update(struct hm_machine_names *names, const struct hm_mod
     }
     const struct hm_records *records = hm_module_records(ctx);
     const struct hm_name scope = hm_name_of(HM_SCOPE_ZONES);
-    pthread_mutex_lock(&names->lock);
+    HM_SCOPED_LOCK(&names->lock);
     if (!is_zone) {
         const struct hm_module_record *record;
         size_t index = hm_module_records_after(records, &scope, (struct hm_bytes){0});
@@ -53,7 +55,6 @@ void hm_machine_names_update(struct hm_machine_names *names, const struct hm_mod
         hm_buf_append(&key, note->key.data, note->key.size);
         json_object_del(names->zones, hm_buf_text(&key));
     }
-    pthread_mutex_unlock(&names->lock);
 }
 
 /* Returns true if `suffix`, the lower-case text after a node name, is one of the domains under
@@ -61,12 +62,10 @@ void hm_machine_names_update(struct hm_machine_names *names, const struct hm_mod
 static bool is_node_domain(struct hm_machine_names *names, const char *suffix)
 {
     static const char *const infixes[] = {".host.", ".ns.host.", ".node."};
-    pthread_mutex_lock(&names->lock);
-    bool is_found = HM_FIND(infixes, HM_COUNT(infixes), infix,
-                            strncmp(suffix, *infix, strlen(*infix)) == 0 &&
-                                json_object_get(names->zones, suffix + strlen(*infix))) != NULL;
-    pthread_mutex_unlock(&names->lock);
-    return is_found;
+    HM_SCOPED_LOCK(&names->lock);
+    return HM_FIND(infixes, HM_COUNT(infixes), infix,
+                   strncmp(suffix, *infix, strlen(*infix)) == 0 &&
+                       json_object_get(names->zones, suffix + strlen(*infix))) != NULL;
 }
 
 bool hm_machine_names_contain(struct hm_machine_names *names, const char *name)

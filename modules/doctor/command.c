@@ -1,4 +1,5 @@
 /* `hivemind doctor`: runs the table of checks, and prints their findings. */
+#include "core/base/memory.h"
 #include "core/base/words.h"
 #include "core/cli/framework/help_topics.h"
 #include "modules/doctor/checks.h"
@@ -83,10 +84,7 @@ static void add_check(struct check_list *list, const struct hm_doctor_check *che
         return;
     }
     size_t index = check->runs_before ? find_check(list, check->runs_before) : list->count;
-    HM_APPEND(list->items, list->count) = *check;
-    memmove(&list->items[index + 1], &list->items[index],
-            (list->count - 1 - index) * sizeof *check);
-    list->items[index] = *check;
+    HM_INSERT(list->items, list->count, index) = *check;
 }
 
 /* Returns the module's checks, which end with a row without a name. */

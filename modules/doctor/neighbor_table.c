@@ -51,14 +51,9 @@ bool hm_neighbor_table_read(uint8_t family, struct hm_neighbor_table *out)
 
 static bool is_neighbor_on(const struct hm_link_addr *link, const struct hm_addr *addr)
 {
-    size_t whole_bytes = link->prefix_bits / 8u;
-    unsigned further_bits = link->prefix_bits % 8u;
-    if (link->tunnel || link->addr.family != addr->family || hm_addr_same_ip(&link->addr, addr) ||
-        memcmp(link->addr.ip, addr->ip, whole_bytes) != 0) {
-        return false;
-    }
-    return further_bits == 0 ||
-           (link->addr.ip[whole_bytes] ^ addr->ip[whole_bytes]) >> (8 - further_bits) == 0;
+    bool is_inside = link->prefix_bits ? hm_addr_same_network(&link->addr, link->prefix_bits, addr)
+                                       : link->addr.family == addr->family;
+    return is_inside && !link->tunnel && !hm_addr_same_ip(&link->addr, addr);
 }
 
 size_t hm_neighbor_table_count_members(const struct hm_members_reply *members, uint8_t family,

@@ -111,7 +111,7 @@ static int check_nginx(void)
  * need the daemon's vote. If the daemon then cannot leave, a reload makes nginx rejoin. */
 static int leave_all(void)
 {
-    glob_t found = hm_control_list();
+    HM_AUTO(globfree) glob_t found = hm_control_list();
     int code = EXIT_OK;
     bool nginx_left = false;
     HM_LOCAL(hm_buf, error);
@@ -127,7 +127,6 @@ static int leave_all(void)
         }
         hm_client_close(&client);
     }
-    globfree(&found);
     if (code != EXIT_OK && nginx_left &&
         hm_unit_run_verb("reload", NULL, "nginx.service", &error) != HM_OK) {
         hm_print_error("nginx has left the cluster. To make it rejoin, run:\n"

@@ -92,7 +92,7 @@ static enum hm_status write_key(struct hm_setup_steps *steps, struct hm_buf *err
 {
     const struct hm_key *supplied_key = steps->plan->request->key;
     const struct hm_file_owner owner = {steps->uid, steps->gid, 0600};
-    struct hm_key key;
+    HM_AUTO(hm_key_wipe) struct hm_key key = {0};
     char text[HM_KEY_TEXT_BYTES];
     enum hm_status status = HM_OK;
     if (supplied_key) {
@@ -108,7 +108,6 @@ static enum hm_status write_key(struct hm_setup_steps *steps, struct hm_buf *err
         hm_setup_print(steps, "wrote " HM_SETUP_KEY);
     }
     hm_wipe(text, sizeof text);
-    hm_key_wipe(&key);
     return status;
 }
 
@@ -116,7 +115,7 @@ static enum hm_status write_key(struct hm_setup_steps *steps, struct hm_buf *err
 static enum hm_status check_key(struct hm_setup_steps *steps, struct hm_buf *error)
 {
     const struct hm_key *supplied_key = steps->plan->request->key;
-    struct hm_key key;
+    HM_AUTO(hm_key_wipe) struct hm_key key = {0};
     struct stat about;
     enum hm_status status = hm_key_file_read(HM_SETUP_KEY, &key, error);
     if (status != HM_OK) {
@@ -143,7 +142,6 @@ static enum hm_status check_key(struct hm_setup_steps *steps, struct hm_buf *err
     if (status == HM_OK && !steps->plan->configured && hm_setup_bootstraps(steps->plan)) {
         status = check_root_key(steps->plan, &key, error);
     }
-    hm_key_wipe(&key);
     return status;
 }
 

@@ -74,7 +74,7 @@ static void format_token(const struct hm_root_key *root, const char *first, cons
 bool hm_keygen_write_cluster(const char *directory, bool lists_files)
 {
     HM_LOCAL(hm_root_key, root);
-    struct hm_key key;
+    HM_AUTO(hm_key_wipe) struct hm_key key = {0};
     char key_text[HM_KEY_TEXT_BYTES];
     char root_text[HM_ROOT_KEY_TEXT_BYTES];
     hm_key_generate_cluster(&key, &root);
@@ -98,13 +98,12 @@ bool hm_keygen_write_cluster(const char *directory, bool lists_files)
     hm_wipe(tokens, sizeof tokens);
     hm_wipe(key_text, sizeof key_text);
     hm_wipe(root_text, sizeof root_text);
-    hm_key_wipe(&key);
     return done;
 }
 
 static bool generate_plain_key(const char *file)
 {
-    struct hm_key key;
+    HM_AUTO(hm_key_wipe) struct hm_key key = {0};
     struct hm_buf error = {0};
     bool done = true;
     if (!file) {
@@ -115,7 +114,6 @@ static bool generate_plain_key(const char *file)
     } else if ((done = hm_succeeded_or_report(hm_key_file_generate(file, &key, &error), &error))) {
         printf("%s: key %08x\n", file, hm_key_id(&key));
     }
-    hm_key_wipe(&key);
     return done;
 }
 

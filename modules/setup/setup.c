@@ -107,9 +107,9 @@ static void fetch_cluster_zones(struct hm_setup_plan *plan)
                                 (const char *)plan->location.control.data,
                                 NULL};
     HM_LOCAL(hm_program_result, result);
-    json_t *zones = hm_program_run(argv, ZONES_MS, &result) == HM_OK
-                        ? json_loads(hm_buf_text(&result.output), 0, NULL)
-                        : NULL;
+    json_auto_t *zones = hm_program_run(argv, ZONES_MS, &result) == HM_OK
+                             ? json_loads(hm_buf_text(&result.output), 0, NULL)
+                             : NULL;
     for (size_t i = 0, count = 0; i < json_array_size(zones) && count < HM_SETUP_ZONES_MAX; i++) {
         /* Validate the name: another machine chose it, and root writes it to nginx's
          * configuration. */
@@ -121,7 +121,6 @@ static void fetch_cluster_zones(struct hm_setup_plan *plan)
             plan->zone_count = ++count;
         }
     }
-    json_decref(zones);
 }
 
 /* ---- --dry-run ---- */

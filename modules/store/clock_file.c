@@ -31,11 +31,7 @@ void hm_store_save_clock(const char *path, uint64_t time)
 uint64_t hm_store_load_clock(const char *path)
 {
     struct clock_record record;
-    int fd = open_clock_file(path, O_RDONLY);
-    if (fd < 0) {
-        return 0;
-    }
-    bool is_complete = read(fd, &record, sizeof record) == (ssize_t)sizeof record;
-    close(fd);
+    HM_AUTO_CLOSE int fd = open_clock_file(path, O_RDONLY);
+    bool is_complete = fd >= 0 && read(fd, &record, sizeof record) == (ssize_t)sizeof record;
     return is_complete && record.complement == ~record.time ? le64toh(record.time) : 0;
 }

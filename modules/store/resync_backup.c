@@ -57,13 +57,8 @@ static int sync_file(FILE *file, const char *name)
         return errno;
     }
     HM_AUTO_FREE char *copy = hm_copy_text(name);
-    int directory = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (directory < 0) {
-        return errno;
-    }
-    int error = fsync(directory) == 0 ? 0 : errno;
-    close(directory);
-    return error;
+    HM_AUTO_CLOSE int directory = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return directory >= 0 && fsync(directory) == 0 ? 0 : errno;
 }
 
 int hm_store_quarantine(struct hm_store_replica *replica, struct hm_store_vector has)

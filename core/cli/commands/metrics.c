@@ -15,9 +15,7 @@ static int run_metrics(struct hm_invocation *invocation)
     } else if (code == EXIT_OK) {
         HM_LOCAL(hm_buf, text);
         hm_metrics_text(&reply.metrics_reply, &text);
-        if (text.size > 0) {
-            fwrite(text.data, 1, text.size, stdout);
-        }
+        fputs(hm_buf_text(&text), stdout);
     }
     return code;
 }

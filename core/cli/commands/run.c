@@ -436,7 +436,7 @@ static void load_control_sides(struct run *run)
 
 static enum hm_status open_node(struct run *run)
 {
-    struct hm_key key;
+    HM_AUTO(hm_key_wipe) struct hm_key key = {0};
     struct hm_address_monitor_config config = {
         .node = &run->node,
         .key = &key,
@@ -489,7 +489,6 @@ static enum hm_status open_node(struct run *run)
         hm_node_paths_save_config_path(&run->location, run->options->file);
         hm_address_monitor_set_log_level(run->address_monitor, run->log.level);
     }
-    hm_key_wipe(&key);
     return status;
 }
 

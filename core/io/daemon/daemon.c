@@ -554,7 +554,7 @@ static void make_secret(void *context, struct hm_bytes name, uint8_t out[HM_KEY_
 static enum hm_status load_federation_key(void *context, const char *key_file, struct hm_buf *error)
 {
     struct hm_daemon *daemon = context;
-    struct hm_key key;
+    HM_AUTO(hm_key_wipe) struct hm_key key = {0};
     enum hm_status status = hm_key_file_read(key_file, &key, error);
     if (status == HM_OK && hm_key_id(&key) == daemon->key_id) {
         hm_buf_printf(error,
@@ -566,7 +566,6 @@ static enum hm_status load_federation_key(void *context, const char *key_file, s
     if (status == HM_OK) {
         hm_transport_federate(daemon->transport, &key);
     }
-    hm_key_wipe(&key);
     return status;
 }
 

@@ -180,7 +180,7 @@ enum hm_status hm_key_file_create(const char *path, const char *text, struct hm_
 
 enum hm_status hm_key_file_generate(const char *path, struct hm_key *out, struct hm_buf *error)
 {
-    struct hm_key key;
+    HM_AUTO(hm_key_wipe) struct hm_key key = {0};
     char text[HM_KEY_TEXT_BYTES];
     hm_key_generate_random(&key);
     hm_key_format(&key, text);
@@ -189,6 +189,5 @@ enum hm_status hm_key_file_generate(const char *path, struct hm_key *out, struct
         *out = key;
     }
     hm_wipe(text, sizeof text);
-    hm_key_wipe(&key);
     return status;
 }

@@ -29,14 +29,13 @@ bool hm_route_source(const struct hm_addr *to, struct hm_addr *out)
         target.port = PORT_DISCARD;
     }
     socklen_t size = hm_socket_address(&target, 0, &name);
-    int fd = size ? socket(name.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
+    HM_AUTO_CLOSE int fd = size ? socket(name.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
     if (fd < 0) {
         return false;
     }
     hm_socket_prefer_stable_source(fd);
     bool routed = connect(fd, (struct sockaddr *)&name, size) == 0;
     struct hm_addr source = routed ? hm_socket_name(fd) : (struct hm_addr){0};
-    close(fd);
     if (hm_addr_is_none(&source)) {
         return false;
     }
@@ -116,12 +115,10 @@ static bool is_virtual(int fd, const char *interface)
 static bool has_physical_device(const char *interface)
 {
     char pattern[96];
-    glob_t found;
+    HM_AUTO(globfree) glob_t found = {0};
     snprintf(pattern, sizeof pattern, "/sys/class/net/%s/{device,lower_*/device,lower_*/lower_*}",
              interface);
-    bool has = glob(pattern, GLOB_BRACE, NULL, &found) == 0;
-    globfree(&found);
-    return has;
+    return glob(pattern, GLOB_BRACE, NULL, &found) == 0;
 }
 
 static bool is_bridge(const char *interface)

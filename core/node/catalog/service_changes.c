@@ -37,9 +37,7 @@ static struct sorted_services sort_services(const struct hm_host_config *config)
     for (size_t i = 0; i < sorted.count; i++) {
         sorted.items[i] = &config->services[i];
     }
-    if (sorted.count) {
-        qsort(sorted.items, sorted.count, sizeof *sorted.items, compare_services);
-    }
+    HM_SORT(sorted.items, sorted.count, compare_services);
     return sorted;
 }
 

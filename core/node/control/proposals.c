@@ -247,12 +247,9 @@ static bool is_another_going(const struct hm_node *node, const struct hm_id *id)
 {
     size_t count;
     const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
-    HM_EACH(voters, count, voter) {
-        if (voter->voting && !hm_id_equal(&voter->id, id) && is_being_removed(node, &voter->id)) {
-            return true;
-        }
-    }
-    return false;
+    return HM_FIND(voters, count, voter,
+                   voter->voting && !hm_id_equal(&voter->id, id) &&
+                       is_being_removed(node, &voter->id));
 }
 
 /* Rejects the leave of a voter, or its revocation by name, if the other voters could not commit

@@ -374,11 +374,8 @@ static void check_reports(struct hm_node *node)
 
 static hm_ms reports_deadline(const struct hm_node *node)
 {
-    hm_ms soonest = HM_NEVER;
-    HM_EACH(node->propagation_reports->items, node->propagation_reports->count, wait) {
-        soonest = hm_min(wait->until, soonest);
-    }
-    return soonest;
+    return HM_MIN_OF(node->propagation_reports->items, node->propagation_reports->count, wait,
+                     wait->until);
 }
 
 static void free_reports(struct hm_node *node)

@@ -62,14 +62,8 @@ struct hm_incoming_requests {
 struct hm_bytes hm_node_format_text(struct hm_arena *arena, const char *format, ...)
 {
     char text[HM_WIRE_TEXT_BYTES_MAX];
-    va_list arguments;
-    va_start(arguments, format);
-    int size = vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
-    size_t used = size < 0 ? 0 : hm_min((size_t)size, sizeof text - 1);
-    uint8_t *copy = hm_arena_alloc(arena, used, 1);
-    memcpy(copy, text, used);
-    return (struct hm_bytes){copy, used};
+    HM_FORMAT(text, format);
+    return hm_arena_copy(arena, hm_bytes_of_text(text));
 }
 
 /* All messages of class CONTROL have `call` as their first field, so one expression finds it. */

@@ -690,10 +690,8 @@ static hm_ms committed_deadline(const struct hm_dns *dns)
 {
     const struct hm_dns_committed_zones *committed = dns->committed_zones;
     hm_ms next = hm_min(committed->publish_at, committed->next_check_at);
-    for (size_t i = 0; i < committed->zone_count; i++) {
-        if (!committed->zones[i]->is_complete) {
-            next = 0;
-        }
+    if (HM_FIND(committed->zones, committed->zone_count, zone, !(*zone)->is_complete)) {
+        next = 0;
     }
     return dns->complete ? next : HM_NEVER;
 }

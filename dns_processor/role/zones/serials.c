@@ -197,10 +197,7 @@ static void schedule_check(struct hm_dns *dns)
 
 static void end_serials(struct hm_dns *dns)
 {
-    HM_EACH(dns->serials->higher, dns->serials->higher_count, higher) {
-        hm_free(higher->zone);
-    }
-    hm_free(dns->serials->higher);
+    HM_FREE_ALL(dns->serials->higher, dns->serials->higher_count, higher, hm_free(higher->zone));
 }
 
 const struct hm_dns_subsystem hm_dns_subsystem_serials = {

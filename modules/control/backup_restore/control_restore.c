@@ -360,7 +360,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
     struct hm_restore_config *config = &restore->config;
     HM_AUTO_FREE struct hm_name *declared = declared_services(restore, &config->declared_count);
     HM_LOCAL(hm_node_key, key);
-    struct hm_key seed;
+    HM_AUTO(hm_key_wipe) struct hm_key seed = {0};
     char key_text[HM_KEY_TEXT_BYTES];
     char root_text[HM_ROOT_KEY_TEXT_BYTES] = "";
     hm_key_generate_random(&seed);
@@ -402,7 +402,6 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
     }
     hm_wipe(key_text, sizeof key_text);
     hm_wipe(root_text, sizeof root_text);
-    hm_key_wipe(&seed);
     return status;
 }
 
@@ -543,7 +542,7 @@ static int restore_node(const struct hm_settings *settings, struct hm_backup_che
         .other_key = hm_invocation_option(invocation, KEY_OTHER_KEY) != NULL,
         .replaces = hm_invocation_option(invocation, KEY_REPLACE) != NULL};
     int code = EXIT_FAILED;
-    struct hm_key key;
+    HM_AUTO(hm_key_wipe) struct hm_key key = {0};
     HM_LOCAL(hm_root_key, root);
     enum hm_status status = hm_node_paths_find(settings, &location, &error);
     if (status == HM_OK) {
@@ -559,7 +558,6 @@ static int restore_node(const struct hm_settings *settings, struct hm_backup_che
     } else if (status == HM_BAD_CONFIG) {
         code = EXIT_USAGE;
     }
-    hm_key_wipe(&key);
     return code;
 }
 

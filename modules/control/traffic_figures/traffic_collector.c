@@ -155,9 +155,7 @@ static hm_ms answer_reader(struct hm_traffic_collector *collector, struct hm_mod
             next = hm_min(next, reader.until);
             continue;
         }
-        collector->reader_count--;
-        memmove(&collector->readers[i], &collector->readers[i + 1],
-                (collector->reader_count - i) * sizeof reader);
+        HM_REMOVE(collector->readers, collector->reader_count, i, 1);
         if (!reader.round) {
             refuse_request(ctx, reader.token, HM_BUSY, BUSY_TEXT);
         } else if (reader.limit) {

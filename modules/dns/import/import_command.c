@@ -357,9 +357,7 @@ static int read_content(struct import *import)
     hm_dns_content_finish(&import->content, &errors);
     size_t wrong = errors.count + errors.dropped;
     hm_conf_errors_print(&errors, &text);
-    if (text.size) {
-        fwrite(text.data, 1, text.size, stderr);
-    }
+    fputs(hm_buf_text(&text), stderr);
     if (code == EXIT_OK && !wrong && !import->content.name_count && !import->content.has_serial) {
         return hm_cli_error(import->batch.cli, HM_BAD_CONFIG, "%s contains no records for zone %s",
                             hm_cli_arg(import->batch.cli, 0), import->batch.zone);

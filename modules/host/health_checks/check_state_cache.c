@@ -11,15 +11,12 @@
 void hm_host_save_if_changed(struct hm_host *host, const char *file,
                              const struct hm_message *message, struct hm_buf *stored)
 {
-    struct hm_buf bytes = {0};
+    HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, message);
-    if (hm_bytes_equal(hm_buf_view(&bytes), hm_buf_view(stored))) {
-        hm_buf_fini(&bytes);
-        return;
+    if (!hm_bytes_equal(hm_buf_view(&bytes), hm_buf_view(stored))) {
+        hm_module_save_file(host->ctx, file, hm_buf_view(&bytes));
+        hm_buf_set(stored, hm_buf_view(&bytes));
     }
-    hm_module_save_file(host->ctx, file, hm_buf_view(&bytes));
-    hm_buf_fini(stored);
-    *stored = bytes;
 }
 
 /* Returns true if the service's health should be persisted. This includes a port that was once

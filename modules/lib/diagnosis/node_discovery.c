@@ -103,7 +103,7 @@ static bool connect_at(struct hm_doctor *doctor, const char *socket)
  * `several` receives a command line for each. */
 static bool connect_only(struct hm_doctor *doctor, struct hm_buf *several)
 {
-    glob_t sockets = hm_control_list();
+    HM_AUTO(globfree) glob_t sockets = hm_control_list();
     size_t found = 0;
     for (size_t i = 0; i < sockets.gl_pathc; i++) {
         struct hm_control_client before = doctor->client;
@@ -123,7 +123,6 @@ static bool connect_only(struct hm_doctor *doctor, struct hm_buf *several)
             hm_buf_printf(several, "\n  hivemind doctor -c %s", *file ? file : "?");
         }
     }
-    globfree(&sockets);
     doctor->answers = found == 1;
     if (found > 1) {
         hm_control_close(&doctor->client);

@@ -14,7 +14,7 @@ void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
 {
     HM_LOCAL(hm_buf, text);
     struct hm_node_key key = {0};
-    struct hm_key seed;
+    HM_AUTO(hm_key_wipe) struct hm_key seed = {0};
     const char *running = hm_doctor_status_field(node, "node_key");
     if (!running || access(directory, X_OK) != 0 ||
         (!hm_text_read_in(directory, HM_NODE_KEY_FILE, &text) && errno == EACCES)) {
@@ -31,6 +31,5 @@ void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
                        directory);
     }
     hm_node_key_fini(&key);
-    hm_key_wipe(&seed);
     hm_wipe(text.data, text.size);
 }

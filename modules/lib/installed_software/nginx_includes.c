@@ -48,12 +48,10 @@ static void report_context(const struct hm_nginx_directive *include, const char 
 static bool has_unrelated_sites(const struct hm_nginx_files *files)
 {
     HM_LOCAL(hm_buf, pattern);
-    glob_t found = {0};
+    HM_AUTO(globfree) glob_t found = {0};
     hm_buf_printf(&pattern, "%s" SITES_PATTERN, files->directory);
-    bool has_unrelated = glob(hm_buf_text(&pattern), 0, NULL, &found) == 0 &&
-                         (found.gl_pathc > 1 || strcmp(found.gl_pathv[0], files->sites) != 0);
-    globfree(&found);
-    return has_unrelated;
+    return glob(hm_buf_text(&pattern), 0, NULL, &found) == 0 &&
+           (found.gl_pathc > 1 || strcmp(found.gl_pathv[0], files->sites) != 0);
 }
 
 /* Prefers the whole directory, because the manual puts servers with access rules there. */

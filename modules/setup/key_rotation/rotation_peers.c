@@ -47,7 +47,7 @@ static void warn_of_lite_clients(const struct hm_key_readers *readers,
                      hm_key_reader_list_instances(reader, &arena, &listing))) {
         return;
     }
-    json_t *seen = json_object();
+    json_auto_t *seen = json_object();
     HM_EACH(members->members, members->members_count, view) {
         json_object_set_new(seen, view->member.name.text, json_true());
     }
@@ -57,7 +57,6 @@ static void warn_of_lite_clients(const struct hm_key_readers *readers,
             add_name(&clients, &instance->host);
         }
     }
-    json_decref(seen);
     if (clients.count) {
         hm_print_error("warning: cannot check the keys of lite clients: %s. The services of a lite "
                        "client that misses a round are removed until the client catches up",

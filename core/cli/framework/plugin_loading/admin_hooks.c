@@ -175,10 +175,7 @@ struct hm_admin_modules hm_admin_modules_load(void)
 
 void hm_admin_modules_fini(struct hm_admin_modules *modules)
 {
-    HM_EACH(modules->items, modules->count, module) {
-        hm_buf_fini(&module->error);
-    }
-    hm_free(modules->items);
+    HM_FREE_ALL(modules->items, modules->count, module, hm_buf_fini(&module->error));
     *modules = (struct hm_admin_modules){0};
 }
 
