@@ -4,10 +4,6 @@
 
 #include "core/base/ids.h"
 
-#define HM_NO_NETWORKS                                                                   \
-    " is not a list of networks: use comma-separated addresses or CIDR prefixes, as in " \
-    "203.0.113.7,2001:db8:1::/48, with all host bits zero; allow=any must be used alone"
-
 /* The result of matching an address against a list. */
 enum hm_network_match {
     HM_MATCH_INVALID_LIST, /* the list is malformed */

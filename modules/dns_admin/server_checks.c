@@ -238,7 +238,7 @@ static void probe_servers(struct hm_doctor *doctor)
         /* Even a resolver with unreachable upstream servers answers for this name. */
         bool ignores_udp = hm_dns_probe_query(&addr, "localhost", HM_DNS_TYPE_A, QUERY_MS,
                                               &response) == HM_TIMEOUT;
-        if (ignores_udp || hm_connection_probe_run(&addr, NULL) == HM_CONNECTION_SILENT) {
+        if (ignores_udp || hm_connection_probe_run(&addr) == HM_CONNECTION_SILENT) {
             hm_doctor_problem(doctor, "the DNS server on %s does not respond on %s port %u",
                               member->name.text, ignores_udp ? "UDP" : "TCP", HM_DNS_PORT);
             hm_doctor_fix_on(doctor, member->name,

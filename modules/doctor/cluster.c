@@ -357,7 +357,7 @@ static void report_excluded(struct hm_doctor *doctor)
          list += size + (list[size] == ',')) {
         struct hm_addr addr;
         if (hm_addr_parse(text, 0, &addr) &&
-            hm_connection_probe_run(&addr, NULL) == HM_CONNECTION_ACCEPTED) {
+            hm_connection_probe_run(&addr) == HM_CONNECTION_ACCEPTED) {
             hm_doctor_problem(
                 doctor,
                 "%s (%s) is still running, but the control plane was recovered without "

@@ -49,7 +49,7 @@ static bool is_wrong_address(const struct hm_addr *addr)
     size_t count =
         hm_route_is_own(addr) ? 0 : hm_port_owners(addr->port, owners, HM_PORT_OWNERS_MAX);
     return HM_FIND(owners, count, one, one->tcp) &&
-           hm_connection_probe_run(addr, NULL) != HM_CONNECTION_ACCEPTED;
+           hm_connection_probe_run(addr) != HM_CONNECTION_ACCEPTED;
 }
 
 /* Notes the configuration line with the address. It is only a note, because a router may forward
@@ -90,7 +90,7 @@ static void try_sites(struct hm_doctor *doctor)
             hm_doctor_problem(doctor, "virtual host %s has no address in DNS", name);
             hm_doctor_fix(doctor, "hivemind dns query %s  # shows the reason", name);
         } else if (!is_silent && hm_addr_parse(data, HTTP_PORT, &addr) &&
-                   hm_connection_probe_run(&addr, NULL) >= HM_CONNECTION_SILENT) {
+                   hm_connection_probe_run(&addr) >= HM_CONNECTION_SILENT) {
             is_silent = true;
             hm_doctor_problem(doctor, "virtual host %s resolves to %s, which does not respond",
                               name, data);
@@ -124,7 +124,7 @@ static bool probe_instances(struct hm_doctor *doctor, bool is_nginx)
                            INSTANCES_MAX, is_nginx ? "nginx instances" : "backends");
             break;
         }
-        if (hm_connection_probe_run(&one->addr, NULL) >= HM_CONNECTION_SILENT) {
+        if (hm_connection_probe_run(&one->addr) >= HM_CONNECTION_SILENT) {
             struct hm_bytes what =
                 one->vhosts_count ? one->vhosts->name : hm_name_bytes(&one->service);
             hm_doctor_problem(

@@ -52,8 +52,9 @@ static void free_now(struct hm_resolver *resolver)
     hm_free(resolver);
 }
 
-static void finish_lookup(struct hm_resolver *resolver)
+static void finish_lookup(void *context)
 {
+    struct hm_resolver *resolver = context;
     if (--resolver->pending > 0) {
         return;
     }
@@ -95,11 +96,6 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
     finish_lookup(resolver);
 }
 
-static void on_deferred_callback(void *resolver)
-{
-    finish_lookup(resolver);
-}
-
 /* Parses "HOST" or "HOST:PORT". A name that is too long stays empty, and does not resolve. */
 static void split_host_port(const char *name, uint16_t port_default, struct lookup *lookup)
 {
@@ -126,7 +122,7 @@ struct hm_resolver *hm_resolver_new(uv_loop_t *loop, const char *const *names, s
     resolver->lookups = hm_alloc(count, sizeof *resolver->lookups);
     resolver->self = *self;
     resolver->events = *events;
-    resolver->deferred_callback = hm_timer_open(loop, on_deferred_callback, resolver);
+    resolver->deferred_callback = hm_timer_open(loop, finish_lookup, resolver);
     for (size_t i = 0; i < count; i++) {
         resolver->lookups[i].resolver = resolver;
         split_host_port(names[i], port_default, &resolver->lookups[i]);

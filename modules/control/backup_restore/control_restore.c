@@ -125,7 +125,7 @@ static const struct hm_member *find_control(const struct restore *restore,
         const struct hm_member *member = members->items[i];
         if (hm_member_has_role(member, "control") &&
             !hm_addr_equal(&member->addr, &restore->target->addr) &&
-            hm_connection_probe_run(&member->addr, NULL) == HM_CONNECTION_ACCEPTED) {
+            hm_connection_probe_run(&member->addr) == HM_CONNECTION_ACCEPTED) {
             return member;
         }
     }
@@ -138,7 +138,7 @@ static bool refuses_replace(const struct restore *restore, const struct hm_trust
                             struct hm_buf *error)
 {
     const struct hm_addr *own = &restore->target->addr;
-    if (hm_connection_probe_run(own, NULL) == HM_CONNECTION_ACCEPTED) {
+    if (hm_connection_probe_run(own) == HM_CONNECTION_ACCEPTED) {
         hm_buf_append_text(error,
                            "cannot restore with --replace: this node is running, and everything "
                            "committed after the backup would be lost. To finish an earlier "
@@ -146,9 +146,9 @@ static bool refuses_replace(const struct restore *restore, const struct hm_trust
                            "  systemctl stop hivemind");
         return true;
     }
-    const struct hm_node_with_key *runs = HM_FIND(
-        known->nodes, known->nodes_count, one,
-        one->control && hm_connection_probe_run(&one->addr, NULL) == HM_CONNECTION_ACCEPTED);
+    const struct hm_node_with_key *runs =
+        HM_FIND(known->nodes, known->nodes_count, one,
+                one->control && hm_connection_probe_run(&one->addr) == HM_CONNECTION_ACCEPTED);
     if (runs) {
         hm_buf_printf(error,
                       "cannot restore with --replace: a control node is running at %s. If a "
@@ -189,7 +189,7 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
         return HM_EXISTS;
     }
     if (was && !hm_addr_equal(&was->addr, &restore->target->addr) &&
-        hm_connection_probe_run(&was->addr, NULL) == HM_CONNECTION_ACCEPTED) {
+        hm_connection_probe_run(&was->addr) == HM_CONNECTION_ACCEPTED) {
         hm_buf_printf(
             error,
             "cannot restore: in the backup, the name %s belongs to a node that is not a control "

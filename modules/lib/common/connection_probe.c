@@ -99,11 +99,9 @@ static enum hm_connection_result exchange_preambles(int fd, const struct hm_key 
     return got == 0 && ended ? HM_CONNECTION_OTHER_KEY : HM_CONNECTION_ACCEPTED;
 }
 
-enum hm_connection_result hm_connection_probe_run(const struct hm_addr *addr,
-                                                  const struct hm_key *key)
+enum hm_connection_result hm_connection_probe_run(const struct hm_addr *addr)
 {
-    struct hm_id peer;
-    return hm_connection_probe_identify(addr, key, &peer);
+    return hm_connection_probe_identify(addr, NULL, NULL);
 }
 
 enum hm_connection_result hm_connection_probe_identify(const struct hm_addr *addr,
@@ -112,13 +110,10 @@ enum hm_connection_result hm_connection_probe_identify(const struct hm_addr *add
     HM_LOCAL(hm_stream_seal, seal);
     enum hm_connection_result result = HM_CONNECTION_ACCEPTED;
     HM_AUTO_CLOSE int fd = connect_to_node(addr, 0, &result);
-    if (fd < 0) {
+    if (fd < 0 || !key) {
         return result;
     }
-    if (key) {
-        result = exchange_preambles(fd, key, peer, &seal);
-    }
-    return result;
+    return exchange_preambles(fd, key, peer, &seal);
 }
 
 /* ---- full-size packets ---- */

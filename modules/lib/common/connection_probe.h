@@ -13,11 +13,10 @@ enum hm_connection_result {
     HM_CONNECTION_NO_ROUTE,
 };
 
-/* Connects to a node. With a key it also exchanges preambles; `key` may be NULL. */
-enum hm_connection_result hm_connection_probe_run(const struct hm_addr *addr,
-                                                  const struct hm_key *key);
-/* Like hm_connection_probe_run. On HM_CONNECTION_GREETED, also sets `peer` to the ID that the node
- * claims. */
+/* Tests whether an address accepts a TCP connection. */
+enum hm_connection_result hm_connection_probe_run(const struct hm_addr *addr);
+/* Like hm_connection_probe_run, but also exchanges preambles unless `key` is NULL. On
+ * HM_CONNECTION_GREETED, sets `peer` to the ID that the node claims. */
 enum hm_connection_result hm_connection_probe_identify(const struct hm_addr *addr,
                                                        const struct hm_key *key,
                                                        struct hm_id *peer);
