@@ -1,6 +1,3 @@
-
-#include "core/base/assert.h"
-
 #include <hivemind/base.h>
 
 #include <stdint.h>

@@ -1,7 +1,5 @@
 #include "core/base/bytes.h"
 
-#include "core/base/assert.h"
-
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,5 @@
 #include "core/base/hash_index.h"
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
 
 struct hm_index_cell {

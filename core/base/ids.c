@@ -1,7 +1,5 @@
 #include "core/base/ids.h"
 
-#include "core/base/assert.h"
-
 #include <ctype.h>
 #include <strings.h>
 

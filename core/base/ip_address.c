@@ -1,6 +1,5 @@
 /* Compares, classifies, formats and parses IP addresses with a port. */
 #include "core/base/ids.h"
-#include "core/base/memory.h"
 
 #include <arpa/inet.h>
 #include <stdlib.h>

@@ -1,7 +1,5 @@
 #include "core/base/location.h"
 
-#include "core/base/memory.h"
-
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>

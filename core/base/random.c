@@ -1,7 +1,5 @@
 #include "core/base/random.h"
 
-#include "core/base/assert.h"
-
 #include <string.h>
 
 /* SplitMix64, which the authors of xoshiro recommend for seeding. */

@@ -1,7 +1,5 @@
 #include "core/base/renamed_names.h"
 
-#include "core/base/memory.h"
-
 #include <string.h>
 
 #define RENAMED(old, new) "'" old "' was renamed to '" new "' in Hivemind 1.0"

@@ -1,6 +1,5 @@
 #include "core/base/words.h"
 
-#include "core/base/assert.h"
 #include "core/base/utf8.h"
 
 #include <ctype.h>

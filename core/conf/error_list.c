@@ -1,6 +1,5 @@
 #include "core/conf/error_list.h"
 
-#include "core/base/memory.h"
 #include "core/base/secrets.h"
 #include "core/base/utf8.h"
 

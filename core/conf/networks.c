@@ -1,6 +1,5 @@
 #include "core/conf/networks.h"
 
-#include "core/base/words.h"
 #include "core/conf/value.h"
 
 struct network {

@@ -1,7 +1,5 @@
 #include "core/conf/plain_file.h"
 
-#include "core/base/memory.h"
-
 #include <hivemind/base.h>
 
 #include <errno.h>

@@ -1,8 +1,6 @@
 #include "core/conf/tree.h"
 
-#include "core/base/assert.h"
 #include "core/base/renamed_names.h"
-#include "core/conf/similar_words.h"
 
 #include <string.h>
 

@@ -1,9 +1,5 @@
 #include "core/conf/value.h"
 
-#include "core/base/assert.h"
-#include "core/base/words.h"
-#include "core/conf/similar_words.h"
-
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>

@@ -1,7 +1,5 @@
 #include "core/conf/yaml_anchors.h"
 
-#include "core/base/memory.h"
-
 #include <string.h>
 
 struct hm_yaml_anchor {

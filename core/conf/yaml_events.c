@@ -1,7 +1,5 @@
 #include "core/conf/yaml_events.h"
 
-#include "core/base/assert.h"
-
 #include <string.h>
 
 #define DEPTH_MAX          32u

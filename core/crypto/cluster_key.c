@@ -1,8 +1,6 @@
 /* Parses and formats cluster key files, and derives other keys from the cluster key. */
 #include "core/crypto/seal_internal.h"
 
-#include "core/base/memory.h"
-
 #include <sodium.h>
 #include <string.h>
 

@@ -1,7 +1,5 @@
 #include "core/crypto/enroll_frames.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/crypto/seal_internal.h"
 #include "core/crypto/signatures.h"
 

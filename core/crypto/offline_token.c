@@ -1,7 +1,5 @@
 #include "core/crypto/offline_token.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/service/name_list.h"
 
 #include <string.h>

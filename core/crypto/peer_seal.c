@@ -1,8 +1,5 @@
 #include "core/crypto/peer_seal.h"
 
-#include "core/base/assert.h"
-#include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "core/crypto/seal_internal.h"
 
 #include <sodium.h>

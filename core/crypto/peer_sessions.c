@@ -1,7 +1,5 @@
 #include "core/crypto/peer_sessions.h"
 
-#include "core/base/assert.h"
-#include "core/base/hash.h"
 #include "core/base/memory.h"
 
 #include <string.h>

@@ -1,8 +1,5 @@
 #include "core/crypto/seal_internal.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-
 #include <sodium.h>
 #include <string.h>
 

@@ -1,6 +1,4 @@
 /* Encrypted streams: key derivation from the two preambles, and sequentially numbered frames. */
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/crypto/seal_internal.h"
 
 #include <sodium.h>

@@ -1,7 +1,5 @@
 #include "core/crypto/token_text.h"
 
-#include "core/base/memory.h"
-
 #include <sodium.h>
 #include <string.h>
 

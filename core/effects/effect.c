@@ -1,8 +1,5 @@
 #include "core/effects/effect.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-
 /* Capacity that an empty outbox keeps; a snapshot or a large batch may have made it larger. */
 #define KEEP_BYTES (256u << 10)
 

@@ -1,8 +1,5 @@
 #include "core/gossip/datagram_batch.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-
 /* Maximum size of a batch; leaves space in the datagram for the envelope. */
 #define BATCH_BYTES (HM_WIRE_DATAGRAM_BYTES_MAX - 128u)
 

@@ -1,8 +1,6 @@
 #include "core/gossip/failure_decision.h"
 
 #include "core/base/assert.h"
-#include "core/base/hash.h"
-#include "core/base/memory.h"
 
 /* A member is gone when H of its K observers report it, and likely gone from L reports on
  * (Rapid). The timeouts bound how long the leader waits for responses, and for concurrent

@@ -1,7 +1,6 @@
 #include "core/gossip/gossip_feed.h"
 
 #include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/crypto/signatures.h"
 #include "core/gossip/gossip_feed_links.h"
 

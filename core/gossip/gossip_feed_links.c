@@ -4,9 +4,6 @@
  * repairs the tree. */
 #include "core/gossip/gossip_feed_links.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-
 #define QUIET_AGAIN_MS 100u /* minimum interval between mute requests on a link */
 
 struct hm_feed_link *hm_feed_link_of(const struct hm_feed *feed, const struct hm_id *id)

@@ -1,7 +1,5 @@
 #include "core/gossip/join_batch.h"
 
-#include "core/base/assert.h"
-
 #define HALF_LIFE_MS      4000u /* half-life of the count of recent joins */
 #define DELAY_PER_JOIN_MS 2u    /* delay added per recent join */
 #define WAIT_MAX_MS       400u

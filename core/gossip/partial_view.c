@@ -1,7 +1,6 @@
 #include "core/gossip/partial_view.h"
 
 #include "core/base/assert.h"
-#include "core/base/memory.h"
 
 #include <string.h>
 

@@ -1,7 +1,5 @@
 #include "core/gossip/swim.h"
 
-#include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "core/gossip/swim_internal.h"
 
 #define INDIRECT_PER_PEER 4u /* concurrent indirect probes per requester */

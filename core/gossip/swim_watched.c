@@ -2,8 +2,6 @@
  * which are monitored on request. */
 #include "core/gossip/swim_internal.h"
 
-#include "core/base/memory.h"
-
 #define WATCHED_MAX    1024u /* no temporary member is added beyond this number of members */
 #define HELPERS_TARGET 7u    /* helpers for indirect probes, including the subjects */
 

@@ -5,7 +5,6 @@
  * response is used instead if this server is not a member. */
 #include "core/libhivemind/internal.h"
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
 
 #include <string.h>

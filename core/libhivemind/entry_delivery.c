@@ -1,9 +1,6 @@
 /* Delivers committed entries to the application, by reads from an index or through watches. */
 #include "core/libhivemind/internal.h"
 
-#include "core/base/memory.h"
-#include "core/base/search.h"
-
 /* Maximum entries delivered to one watch per round, so that heartbeats are not delayed. */
 #define ENTRIES_PER_ROUND 256u
 

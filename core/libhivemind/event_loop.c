@@ -3,8 +3,6 @@
  * readable for timers and wake-ups, so they go through a timerfd that the loop watches. */
 #include "core/libhivemind/internal.h"
 
-#include "core/base/assert.h"
-
 #include <hivemind/system.h>
 
 #include <errno.h>

@@ -3,8 +3,6 @@
  * are untrusted until they are validated here. */
 #include "core/libhivemind/internal.h"
 
-#include "core/base/memory.h"
-
 /* Maximum number of addresses tracked for a custom transport, because frames can contain any
  * address. */
 #define DESTINATIONS_MAX 1024u

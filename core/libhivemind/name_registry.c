@@ -2,8 +2,6 @@
  * participant, through the public API. */
 #include "core/libhivemind/internal.h"
 
-#include "core/base/memory.h"
-#include "core/base/utf8.h"
 #include "core/include/hivemind/names.h"
 #include "core/name_registry/names.h"
 

@@ -2,9 +2,7 @@
  * log's effects. */
 #include "core/libhivemind/internal.h"
 
-#include "core/base/assert.h"
 #include "core/base/hash.h"
-#include "core/base/memory.h"
 
 #include <hivemind/base.h>
 

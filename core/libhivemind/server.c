@@ -1,8 +1,6 @@
 /* A server: the identity of this process, its data directory and its transport. */
 #include "core/libhivemind/internal.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/io/disk/key_file.h"
 
 #include <sodium.h>

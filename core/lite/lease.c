@@ -1,6 +1,5 @@
 #include "core/lite/lease.h"
 
-#include "core/base/assert.h"
 #include "core/service/host_config.h"
 #include "core/wire/legacy_phrases.h"
 

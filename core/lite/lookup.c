@@ -1,6 +1,5 @@
 #include "core/lite/lookup.h"
 
-#include "core/base/memory.h"
 #include "core/base/socket_address.h"
 #include "core/io/os/interface_addresses.h"
 

@@ -1,6 +1,5 @@
 #include "core/local_system/generated_file.h"
 #include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "core/io/os/text_file.h"
 
 #include <errno.h>

@@ -1,6 +1,4 @@
 #include "core/local_system/program.h"
-#include "core/base/child_process.h"
-#include "core/base/memory.h"
 
 #include <hivemind/system.h>
 

@@ -1,5 +1,4 @@
 #include "core/local_system/systemd.h"
-#include "core/io/os/text_file.h"
 #include "core/local_system/program.h"
 
 #include <stdlib.h>

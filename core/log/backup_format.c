@@ -1,7 +1,5 @@
 #include "core/log/backup_format.h"
 
-#include "core/base/assert.h"
-
 #include <inttypes.h>
 #include <sodium.h>
 #include <string.h>

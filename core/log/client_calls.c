@@ -1,8 +1,6 @@
 #include "core/log/client_calls.h"
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/base/search.h"
 
 #include <string.h>
 

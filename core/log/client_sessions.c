@@ -1,8 +1,5 @@
 #include "core/log/client_sessions.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-
 #define SESSIONS_MAX 256u
 /* Well below the age at which hm_list_machine refuses a new session. */
 #define SESSION_AGE_MS (20u * 60u * 1000u)

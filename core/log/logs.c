@@ -1,6 +1,5 @@
 #include "core/log/logs.h"
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/log/idle_log.h"
 

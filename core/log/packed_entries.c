@@ -1,9 +1,6 @@
 #include "core/log/packed_entries.h"
 
-#include "core/base/assert.h"
-#include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/base/search.h"
 
 #include <string.h>
 

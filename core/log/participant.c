@@ -1,7 +1,5 @@
 #include "core/log/participant.h"
 
-#include "core/base/assert.h"
-#include "core/base/hash.h"
 #include "core/base/hash_index.h"
 #include "core/base/memory.h"
 

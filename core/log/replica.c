@@ -1,8 +1,5 @@
 #include "core/log/replica.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-
 #include <stdio.h>
 
 void hm_replica_init(struct hm_replica *replica, const struct hm_machine *machine, void *context)

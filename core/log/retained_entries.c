@@ -1,6 +1,5 @@
 #include "core/log/retained_entries.h"
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
 
 #include <string.h>

@@ -1,8 +1,6 @@
 #include "core/log/sessions.h"
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/base/search.h"
 
 /* All in log time. */
 #define IDLE_MS  (60u * 60u * 1000u) /* idle time after which a session expires */

@@ -1,6 +1,5 @@
 #include "core/name_registry/map.h"
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
 
 #include <search.h>

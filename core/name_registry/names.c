@@ -1,7 +1,5 @@
 /* The name registry's state machine: registers, releases, looks up and lists names. */
 #include "core/name_registry/names.h"
-#include "core/base/memory.h"
-#include "core/base/utf8.h"
 
 #include <stdio.h>
 #include <string.h>

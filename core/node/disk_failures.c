@@ -1,6 +1,5 @@
 /* Passes the node's writes to the disk, one batch at a time. If a write fails, for example
  * because the disk is full, the write is retried and the consequences are logged. */
-#include "core/base/assert.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/data_directory_internal.h"
 #include "core/node/runtime/io_queue.h"

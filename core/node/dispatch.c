@@ -3,8 +3,6 @@
  * A second table has the callbacks for this node's outgoing calls, one row for each kind. */
 #include "core/node/dispatch.h"
 
-#include "core/base/assert.h"
-#include "core/base/words.h"
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/connectivity.h"
 #include "core/node/consumer/initial_sync.h"

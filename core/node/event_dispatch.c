@@ -3,7 +3,6 @@
 #include "core/node/control/member_removal.h"
 #include "core/node/dispatch.h"
 
-#include "core/base/words.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/consumer/initial_sync.h"

@@ -2,7 +2,6 @@
 #include "core/node/catalog/catalog.h"
 #include "core/node/catalog/service_index.h"
 #include "core/node/cluster_repair/cluster_repair.h"
-#include "core/node/modules.h"
 #include "core/node/runtime/node_struct.h"
 #include "core/private_api/availability_calls.h"
 

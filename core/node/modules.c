@@ -17,7 +17,6 @@
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/roles.h"
 #include "core/private_api/host_calls.h"
-#include "core/service/host_config.h"
 #include "core/wire/role_request.h"
 
 #include <stddef.h>

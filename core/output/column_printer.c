@@ -1,6 +1,5 @@
 #include "core/output/column_printer.h"
 
-#include "core/base/memory.h"
 #include "core/output/json.h"
 
 #include <stdlib.h>

@@ -1,7 +1,5 @@
 #include "core/output/json.h"
 
-#include "core/base/ids.h"
-#include "core/base/memory.h"
 #include "core/base/utf8.h"
 
 #include <sodium.h>

@@ -1,6 +1,5 @@
 #include "core/output/text_table.h"
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
 
 #include <hivemind/base.h>

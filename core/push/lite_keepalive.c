@@ -2,7 +2,6 @@
 
 #include "core/service/host_config.h"
 #include "core/service/service_rules.h"
-#include "core/service/tags.h"
 
 #define LEASE_MS_MIN 1000u
 

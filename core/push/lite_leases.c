@@ -1,7 +1,6 @@
 #include "core/push/lite_leases.h"
 
 #include "core/base/assert.h"
-#include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/crypto/node_key.h"
 #include "core/push/lite_keepalive.h"
@@ -10,7 +9,6 @@
 #include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #define LITES_MAX      65536u
 #define UNRECORDED_MAX 4096u /* maximum number of entries that are not in the log yet */

@@ -1,9 +1,5 @@
 #include "core/push/lite_ranking.h"
 
-#include "core/base/assert.h"
-#include "core/base/hash.h"
-#include "core/base/memory.h"
-
 #include <string.h>
 
 const struct hm_lite_leases_candidate *hm_lite_candidate(const struct hm_lite_leases *leases,

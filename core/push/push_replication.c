@@ -1,8 +1,5 @@
 #include "core/push/push_replication.h"
 
-#include "core/base/assert.h"
-#include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "core/service/host_config.h"
 
 #include <stdlib.h>

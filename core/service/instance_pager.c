@@ -1,7 +1,5 @@
 #include "core/service/instance_pager.h"
 
-#include <stdio.h>
-
 /* Ends the listing of a faulty or compromised node. The largest valid catalog needs fewer pages. */
 #define LISTING_PAGES_MAX 16384u
 

@@ -1,7 +1,6 @@
 #include "core/service/service_rules.h"
 
 #include "core/base/secrets.h"
-#include "core/base/utf8.h"
 #include "core/service/site_settings.h"
 
 #define QUOTED_BYTES_MAX 64u

@@ -1,7 +1,5 @@
 #include "core/service/tags.h"
 
-#include "core/base/utf8.h"
-
 #include <stdio.h>
 #include <string.h>
 

@@ -2,8 +2,6 @@
  * (records of scope vhosts_allow), but never names with a special meaning, such as `wpad`. */
 #include "core/state/allowed_vhosts.h"
 
-#include "core/base/words.h"
-
 #include <stdio.h>
 #include <string.h>
 

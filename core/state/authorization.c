@@ -1,6 +1,5 @@
 #include "core/state/authorization.h"
 
-#include "core/state/state_internal.h"
 #include "core/wire/message.h"
 
 #include <hivemind/sites.h>

@@ -1,7 +1,6 @@
 /* The rules that change authorization records: as members come and go, and by `hivemind allow`. */
 #include "core/state/authorization_rules.h"
 
-#include "core/base/words.h"
 #include "core/state/departure_rules.h"
 #include "core/state/join_token_rules.h"
 #include "core/state/name_list_rules.h"
@@ -9,7 +8,6 @@
 #include "core/wire/limits.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #define BATCH_MAX 256u /* maximum number of changes in one event */
 

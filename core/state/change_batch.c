@@ -1,8 +1,5 @@
 #include "core/state/change_batch.h"
 
-#include "core/base/hash.h"
-#include "core/base/memory.h"
-#include "core/base/search.h"
 #include "core/state/state_internal.h"
 
 #define EVENT_CHANGES_MAX 256u /* capacity of the message records_changed */

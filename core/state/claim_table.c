@@ -1,6 +1,5 @@
 #include "core/state/claim_table.h"
 
-#include "core/base/hash.h"
 #include "core/base/memory.h"
 
 /* Fixed overhead charged for a claim in addition to its key. This is not a sizeof, because all

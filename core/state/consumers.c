@@ -1,7 +1,6 @@
 /* Maintains one record per consumer, with its address, from which DNS builds the answers for
  * virtual hosts. The records are replicated, so that all DNS servers give the same answers. A
  * failed consumer keeps its record, marked as failed. */
-#include "core/state/authorization_rules.h"
 #include "core/state/state_internal.h"
 #include "core/wire/message.h"
 

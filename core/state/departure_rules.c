@@ -1,6 +1,5 @@
 #include "core/state/departure_rules.h"
 
-#include "core/base/memory.h"
 #include "core/state/change_batch.h"
 #include "core/state/feature_hold.h"
 #include "core/state/name_lists.h"

@@ -1,7 +1,5 @@
 #include "core/state/departures.h"
 
-#include "core/base/memory.h"
-#include "core/base/search.h"
 #include "core/state/members.h"
 
 bool hm_departure_read(const struct hm_record *record, struct hm_arena *arena,

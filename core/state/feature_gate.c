@@ -1,6 +1,5 @@
 #include "core/state/feature_gate.h"
 
-#include "core/base/memory.h"
 #include "core/state/feature_hold.h"
 
 void hm_outdated_members_add(struct hm_outdated_members *list, const struct hm_name *name)

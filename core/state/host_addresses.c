@@ -5,10 +5,7 @@
  *
  * Every event that may affect a host notes the host. After the request is decided, the records that
  * differ are written in events of up to 256 changes. */
-#include "core/base/memory.h"
 #include "core/state/state_internal.h"
-
-#include <string.h>
 
 #define CHANGES_MAX 256u /* maximum number of changes in one event */
 

@@ -1,6 +1,5 @@
 /* Membership rules: the requests to bootstrap or recover a cluster, to join and to leave. A refusal
  * has a status and states a fact. The node that made the request adds the advice. */
-#include "core/state/authorization_rules.h"
 #include "core/state/control_release.h"
 #include "core/state/departure_rules.h"
 #include "core/state/feature_hold.h"
@@ -11,7 +10,6 @@
 #include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>
-#include <string.h>
 
 /* Emits the event `body` for a new or changed member, then updates the member's departure,
  * consumer and authorization records. The outcome's index is the index of `body`. */

@@ -2,7 +2,6 @@
 
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/base/search.h"
 
 #include <string.h>
 

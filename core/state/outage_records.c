@@ -1,7 +1,5 @@
 #include "core/state/outage_records.h"
 
-#include "core/base/words.h"
-
 #include <hivemind/module.h>
 
 #include <stdlib.h>

@@ -2,7 +2,6 @@
  * departed and braked hosts by name, and reservations by host. The
  * table hm_state.lookups has one record "FIELD KEY" for each such record, in the same scope. It
  * depends only on the records, so snapshots need not contain it. */
-#include "core/base/memory.h"
 #include "core/state/state_internal.h"
 
 /* Appends the field of a record, and a space. Returns false if the record has no lookup. */

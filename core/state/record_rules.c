@@ -1,6 +1,4 @@
 /* The rules for requests that change host configs, write records and emit user events. */
-#include "core/base/memory.h"
-#include "core/base/words.h"
 #include "core/service/host_config.h"
 #include "core/service/service_rules.h"
 #include "core/state/declared_sites.h"

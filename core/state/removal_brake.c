@@ -5,7 +5,6 @@
  * (modules/control/control_settings.c). The instances of the hosts that failed before the threshold
  * was reached are restored. Everything that the brake holds is stored in records, so snapshots
  * include it. */
-#include "core/base/memory.h"
 #include "core/base/search.h"
 #include "core/state/authorization.h"
 #include "core/state/departure_rules.h"

@@ -3,7 +3,6 @@
  * because counting all hosts again would stall the control nodes during a mass failure. They
  * depend only on the records and the list of recent failures, so snapshots need not contain them.
  */
-#include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/hash_index.h"
 #include "core/base/memory.h"

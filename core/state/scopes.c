@@ -1,7 +1,5 @@
 #include "core/state/scopes.h"
 
-#include "core/base/search.h"
-
 #include <string.h>
 
 bool hm_scope_role(const struct hm_name *scope, struct hm_name *role)

@@ -1,5 +1,4 @@
 /* Encodes the whole state as a snapshot, and installs one. */
-#include "core/base/memory.h"
 #include "core/state/state_internal.h"
 
 /* Returns the index of the first event to include in a snapshot. This node drops the same older

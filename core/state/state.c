@@ -1,8 +1,5 @@
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/state/authorization.h"
 #include "core/state/departure_rules.h"
-#include "core/state/outage_rules.h"
 #include "core/state/state_internal.h"
 
 #include <stdio.h>

@@ -5,7 +5,6 @@
  * service can get the name earlier only through an operator's request_takeover, or on the host that
  * served the name last (vhost_grants.c). A virtual host that a running service dropped is not
  * reserved. */
-#include "core/base/memory.h"
 #include "core/state/authorization.h"
 #include "core/state/declared_sites.h"
 #include "core/state/name_list_rules.h"

@@ -1,7 +1,5 @@
 #include "core/wire/fields.h"
 
-#include "core/base/assert.h"
-
 #include <stddef.h>
 
 /* clang-format off */

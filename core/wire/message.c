@@ -1,7 +1,5 @@
 #include "core/wire/message.h"
 
-#include "core/base/assert.h"
-
 #include <hivemind/codec.h>
 
 #include <string.h>

@@ -2,8 +2,6 @@
 #include "core/base/utf8.h"
 #include "core/wire/fields.h"
 
-#include <string.h>
-
 /* Without an arena, the functions below only check, and use the state machine's rules. */
 static bool is_plain(struct hm_bytes text, const struct hm_arena *arena)
 {

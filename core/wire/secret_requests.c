@@ -1,7 +1,5 @@
 #include "core/wire/secret_requests.h"
 
-#include "core/base/memory.h"
-
 static const struct {
     const char *role;
     uint32_t number;

@@ -2,13 +2,11 @@
  * the server answers queries. */
 #include "dns_processor/adapter/catalog_sync.h"
 
-#include "core/base/assert.h"
 #include "core/service/traffic_split.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/adapter/consul_names.h"
 #include "dns_processor/adapter/role_records.h"
 #include "dns_processor/role/listen_addresses.h"
-#include "dns_processor/settings/zone_options.h"
 
 #include <hivemind/sites.h>
 

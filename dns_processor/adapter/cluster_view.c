@@ -1,7 +1,6 @@
 #include "dns_processor/adapter/cluster_view.h"
 
 #include "core/base/hash.h"
-#include "core/base/words.h"
 #include "core/conf/networks.h"
 #include "core/private_api/availability_calls.h"
 #include "core/private_api/site_calls.h"
@@ -12,7 +11,6 @@
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/role/zones/zone_servers.h"
-#include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_settings.h"
 
 #include <hivemind/records.h>

@@ -1,13 +1,10 @@
 #include "dns_processor/adapter/record_synthesis.h"
 
-#include "core/base/assert.h"
-#include "core/base/hash.h"
 #include "core/private_api/site_calls.h"
 #include "core/service/site_declaration.h"
 #include "dns_processor/adapter/consul_names.h"
 #include "dns_processor/adapter/role_records.h"
 #include "dns_processor/role/subsystems.h"
-#include "dns_processor/settings/zone_options.h"
 
 #include <hivemind/sites.h>
 

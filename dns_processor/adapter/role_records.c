@@ -1,7 +1,5 @@
 #include "dns_processor/adapter/role_records.h"
 
-#include "core/base/memory.h"
-#include "core/base/words.h"
 #include "core/private_api/availability_calls.h"
 #include "dns_processor/adapter/cluster_view.h"
 

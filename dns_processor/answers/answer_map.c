@@ -1,8 +1,6 @@
 #include "dns_processor/answers/answer_map.h"
 
-#include "core/base/assert.h"
 #include "core/base/hash_index.h"
-#include "core/base/memory.h"
 #include "dns_processor/records/zone_image.h"
 
 #include <string.h>

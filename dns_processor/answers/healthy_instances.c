@@ -1,6 +1,5 @@
 /* Collects the instances of a service from the view (view.h) and selects the instances to
  * return: the healthy instances, or all instances if none is healthy. */
-#include "core/base/memory.h"
 #include "dns_processor/answers/view.h"
 
 #include <string.h>

@@ -1,8 +1,5 @@
 #include "dns_processor/answers/image_changes.h"
 
-#include "core/base/assert.h"
-#include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "core/base/search.h"
 
 #include <string.h>

@@ -1,9 +1,6 @@
 #include "dns_processor/answers/map_writer.h"
 
-#include "core/base/assert.h"
-#include "core/base/hash.h"
 #include "core/base/hash_index.h"
-#include "core/base/memory.h"
 #include "dns_processor/answers/signed_images.h"
 
 #include <hivemind/system.h>

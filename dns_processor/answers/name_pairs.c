@@ -1,6 +1,5 @@
 #include "dns_processor/answers/name_pairs.h"
 
-#include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 

@@ -1,7 +1,5 @@
 #include "dns_processor/answers/name_table.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "dns_processor/answers/answer_map.h"
 
 #include <string.h>

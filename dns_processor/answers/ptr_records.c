@@ -1,5 +1,4 @@
 /* Generates the PTR records of host addresses for reverse zones. */
-#include "core/base/memory.h"
 #include "dns_processor/answers/rrset_builder.h"
 
 static int compare_targets(const void *left, const void *right)

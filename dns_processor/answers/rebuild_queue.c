@@ -1,8 +1,5 @@
 #include "dns_processor/answers/rebuild_queue.h"
 
-#include "core/base/hash.h"
-#include "core/base/memory.h"
-
 static uint64_t hash_item(const struct hm_dns_rebuild_item *item)
 {
     return hm_hash(2U * item->subject + item->logs_unserved, item->text);

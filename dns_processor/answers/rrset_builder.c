@@ -2,7 +2,6 @@
 #include "dns_processor/answers/service_records.h"
 #include "dns_processor/dnssec/key.h"
 
-#include "core/base/memory.h"
 #include "core/service/tags.h"
 
 #include <string.h>

@@ -2,8 +2,6 @@
  * records contain host tags only. */
 #include "dns_processor/answers/service_records.h"
 
-#include "core/base/memory.h"
-
 #include <string.h>
 
 #define PRIORITY         10

@@ -1,7 +1,5 @@
 #include "dns_processor/answers/service_snapshot.h"
 
-#include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "core/service/tags.h"
 #include "dns_processor/answers/rrset_builder.h"
 

@@ -1,7 +1,5 @@
 #include "dns_processor/answers/tag_filter.h"
 
-#include "core/base/utf8.h"
-
 #include <string.h>
 
 #define LINE_HEAD "tag "

@@ -1,6 +1,5 @@
 #include "dns_processor/answers/zone_builder.h"
 
-#include "core/base/assert.h"
 #include "core/base/hash_index.h"
 #include "core/base/memory.h"
 #include "dns_processor/answers/rrset_builder.h"

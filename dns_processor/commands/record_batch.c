@@ -1,7 +1,5 @@
 #include "dns_processor/commands/record_batch.h"
 
-#include "core/base/memory.h"
-#include "core/base/words.h"
 #include "core/wire/legacy_phrases.h"
 #include "dns_processor/records/occluded.h"
 #include "dns_processor/records/static_records.h"

@@ -1,6 +1,5 @@
 /* `hivemind dns add`, `set`, `remove` and `list`: manage the static records of a zone through a
  * DNS node (record_requests.c). The CLI parses and formats the record text. */
-#include "core/base/words.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/commands/record_batch.h"
 #include "dns_processor/records/rdata_parser.h"

@@ -1,5 +1,4 @@
 /* `hivemind dns serial`: raises the serial of a zone (serials.c). */
-#include "core/base/memory.h"
 #include "dns_processor/commands/commands.h"
 
 #include <stdlib.h>

@@ -1,18 +1,15 @@
 /* The `hivemind dns` command group and its subcommands `zones` and `forget`, which send requests
  * to a DNS node (zone_requests.c). */
-#include "core/base/words.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/plugins.h"
 #include "modules/lib/dns_protocol/messages.h"
 
-#include "core/base/memory.h"
 #include "dns_processor/role/transfer_states.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/json.h>
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 

@@ -1,7 +1,5 @@
 #include "dns_processor/dnssec/p256.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/io/os/library_loader.h"
 
 #include <gnutls/abstract.h>

@@ -1,7 +1,6 @@
 /* The name resolution rules mirror server/query_handler.c, which explains the duplication. */
 #include "dns_processor/dnssec/signed_answer.h"
 
-#include "core/base/assert.h"
 #include "dns_processor/records/static_records.h"
 
 #include <string.h>

@@ -7,8 +7,6 @@
  * - It does not check that the last field ends where the data ends. */
 #include "dns_processor/records/ldns_records.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "dns_processor/wire/record_types.h"
 
 #include <stdlib.h>

@@ -1,6 +1,5 @@
 #include "dns_processor/records/rdata_parser.h"
 
-#include "core/base/memory.h"
 #include "dns_processor/records/ldns_records.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/wire/packet.h"

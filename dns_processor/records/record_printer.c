@@ -1,7 +1,5 @@
 #include "dns_processor/records/record_printer.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "dns_processor/records/ldns_records.h"
 #include "dns_processor/records/rdata_parser.h"
 #include "dns_processor/wire/record_types.h"

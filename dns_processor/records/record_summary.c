@@ -1,6 +1,5 @@
 #include "dns_processor/records/record_summary.h"
 
-#include "core/base/memory.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/wire/record_types.h"
 

@@ -1,8 +1,5 @@
 #include "dns_processor/records/static_records.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-#include "core/base/search.h"
 #include "dns_processor/wire/record_types.h"
 
 #include <hivemind/codec.h>

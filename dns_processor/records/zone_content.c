@@ -1,6 +1,5 @@
 #include "dns_processor/records/zone_content.h"
 
-#include "core/base/memory.h"
 #include "dns_processor/records/record_validation.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/wire/record_types.h"

@@ -1,8 +1,5 @@
 #include "dns_processor/records/zone_image.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-
 #include <stdatomic.h>
 #include <string.h>
 

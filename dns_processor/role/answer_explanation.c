@@ -1,7 +1,6 @@
 /* Explains the answer for a name, for the path /dns/why/{name} of the HTTP API and for `hivemind
  * dns query`. */
 
-#include "core/base/memory.h"
 #include "core/private_api/site_calls.h"
 #include "core/service/site_settings.h"
 #include "dns_processor/adapter/catalog_sync.h"

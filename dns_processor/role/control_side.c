@@ -1,11 +1,8 @@
 /* The control side of the dns role: its scopes, and its advice after a revocation. */
-#include "core/base/words.h"
 #include "dns_processor/adapter/consul_names.h"
 #include "dns_processor/records/record_summary.h"
-#include "dns_processor/records/static_records.h"
 #include "dns_processor/role/plugin_scopes.h"
 #include "dns_processor/role/zones/zone_blocks.h"
-#include "dns_processor/settings/zone_options.h"
 #include <hivemind/records.h>
 
 #include <hivemind/control.h>

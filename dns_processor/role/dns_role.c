@@ -1,6 +1,5 @@
 /* Entry points of the `dns` role. Each hook dispatches to the role's subsystems (subsystems.c). */
 
-#include "core/base/memory.h"
 #include "core/conf/error_list.h"
 #include "core/conf/printer.h"
 #include "dns_processor/adapter/catalog_sync.h"

@@ -1,6 +1,5 @@
 #include "dns_processor/role/listen_addresses.h"
 
-#include "core/base/memory.h"
 #include "dns_processor/role/machine_addresses.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/server/socket.h"

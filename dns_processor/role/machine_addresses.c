@@ -1,6 +1,5 @@
 #include "dns_processor/role/machine_addresses.h"
 
-#include "core/base/memory.h"
 #include "core/io/os/interface_addresses.h"
 
 #include <string.h>

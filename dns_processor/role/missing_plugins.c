@@ -1,10 +1,8 @@
 /* The subsystems that replace plugins in a build that omits them. Another node may commit a signed
  * or secondary zone. This node would serve that zone without signatures or without records, so it
  * answers SERVFAIL instead, and resolvers try another server. */
-#include "core/base/words.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/role/subsystems.h"
-#include "dns_processor/settings/zone_options.h"
 
 static void report_missing_plugin(struct hm_dns *dns, const char *zone, const char *plugin)
 {

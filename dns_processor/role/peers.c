@@ -1,6 +1,5 @@
 #include "dns_processor/role/peers.h"
 
-#include "core/base/memory.h"
 #include "dns_processor/role/subsystems.h"
 
 #define PEER_WAIT_MS 5000u

@@ -1,6 +1,5 @@
 #include "dns_processor/role/replies.h"
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "dns_processor/role/peers.h"
 #include "dns_processor/role/subsystems.h"

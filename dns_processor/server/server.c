@@ -1,7 +1,5 @@
 #include "dns_processor/server/server.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "dns_processor/server/socket.h"
 #include "dns_processor/server/socket_handover.h"
 #include "dns_processor/server/tcp.h"

@@ -1,9 +1,5 @@
 #include "dns_processor/server/tcp.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-#include "core/base/socket_address.h"
-
 #include <hivemind/system.h>
 
 #include <errno.h>

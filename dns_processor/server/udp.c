@@ -1,6 +1,5 @@
 #include "dns_processor/server/udp.h"
 
-#include "core/base/memory.h"
 #include "core/base/socket_address.h"
 
 #include <netinet/in.h>

@@ -1,6 +1,5 @@
 #include "dns_processor/settings/zone_options.h"
 
-#include "core/base/memory.h"
 #include "core/base/words.h"
 #include "dns_processor/answers/tag_filter.h"
 #include "dns_processor/plugins.h"

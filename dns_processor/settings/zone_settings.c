@@ -2,7 +2,6 @@
 
 #include "core/base/memory.h"
 #include "core/base/search.h"
-#include "core/base/words.h"
 #include "core/conf/error_list.h"
 #include "dns_processor/answers/service_records.h"
 #include "dns_processor/answers/tag_filter.h"

@@ -1,6 +1,5 @@
 #include "dns_processor/settings/zone_timers.h"
 
-#include "core/base/memory.h"
 #include "dns_processor/wire/packet.h"
 
 #include <hivemind/codec.h>

@@ -1,7 +1,5 @@
 #include "dns_processor/wire/name.h"
 
-#include "core/base/assert.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

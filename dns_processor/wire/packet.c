@@ -1,7 +1,5 @@
 #include "dns_processor/wire/packet.h"
 
-#include "core/base/assert.h"
-
 #include <hivemind/codec.h>
 
 #define FLAG_QR     0x8000

@@ -1,6 +1,5 @@
 #include "dns_processor/wire/record_types.h"
 
-#include "core/base/memory.h"
 #include "dns_processor/wire/packet.h"
 
 #include <stdio.h>

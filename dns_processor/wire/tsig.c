@@ -1,7 +1,5 @@
 #include "dns_processor/wire/tsig.h"
 
-#include "core/base/assert.h"
-
 #include <string.h>
 #include <strings.h>
 

@@ -1,7 +1,5 @@
 #include "dns_processor/wire/tsig_keys.h"
 
-#include "core/base/memory.h"
-
 #include <stdlib.h>
 
 struct hm_dns_tsig_keys *hm_dns_tsig_keys_new(size_t count)

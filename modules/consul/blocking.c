@@ -1,7 +1,6 @@
 #include "modules/consul/blocking.h"
 
 #include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "core/conf/value.h"
 #include "modules/http/request_target.h"
 

@@ -1,7 +1,5 @@
 /* Connects the Consul-compatible API to the `http` role. */
-#include "core/base/memory.h"
 #include "core/base/release.h"
-#include "core/base/words.h"
 #include "modules/consul/catalog.h"
 #include "modules/consul/consul.h"
 #include "modules/consul/records.h"

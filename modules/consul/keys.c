@@ -1,7 +1,5 @@
 /* Consul KV and session routes: request parsing and responses. key_request.c executes the
  * requests. */
-#include "core/base/hash.h"
-#include "core/base/utf8.h"
 #include "modules/consul/consul.h"
 #include "modules/consul/key_request.h"
 #include "modules/consul/registration.h"

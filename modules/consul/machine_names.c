@@ -1,7 +1,5 @@
 #include "modules/consul/machine_names.h"
 
-#include "core/base/ids.h"
-#include "core/base/memory.h"
 #include "core/io/os/interface_addresses.h"
 
 #include <hivemind/system.h>

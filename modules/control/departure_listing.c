@@ -1,6 +1,5 @@
 #include "modules/control/departure_listing.h"
 
-#include "core/base/memory.h"
 #include "core/node/runtime/node_struct.h"
 #include "core/state/authorization.h"
 #include "core/state/departures.h"

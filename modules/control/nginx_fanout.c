@@ -1,7 +1,5 @@
 #include "modules/control/nginx_fanout.h"
 
-#include "core/base/memory.h"
-
 #include <hivemind/records.h>
 #include <hivemind/sites.h>
 

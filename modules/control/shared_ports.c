@@ -1,10 +1,7 @@
 #include "modules/control/shared_ports.h"
 
-#include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
 #include "core/state/declared_sites.h"
-
-#include <hivemind/records.h>
 
 #include <stdlib.h>
 

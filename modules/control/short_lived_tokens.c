@@ -1,6 +1,5 @@
 #include "modules/control/short_lived_tokens.h"
 
-#include "core/base/memory.h"
 #include "core/wire/message.h"
 
 #include <hivemind/records.h>

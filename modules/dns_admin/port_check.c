@@ -1,5 +1,4 @@
 /* Checks that no other process uses the addresses of the node's DNS server. */
-#include "core/io/os/interface_addresses.h"
 #include "modules/dns_admin/admin.h"
 #include "modules/lib/installed_software/known_resolvers.h"
 

@@ -1,10 +1,7 @@
 #include "modules/dns_admin/server_selection.h"
 
-#include "core/base/hash.h"
-#include "core/io/control_socket/control_socket.h"
 #include "core/wire/message.h"
 #include "modules/lib/installed_software/dns_probe.h"
-#include "modules/lib/provisioning/nginx_generator.h"
 #include "modules/lib/provisioning/service_readiness.h"
 
 #include <string.h>

@@ -1,8 +1,6 @@
 /* Checks of the node's membership and of the control plane. */
 #include "core/base/secrets.h"
-#include "core/base/words.h"
 #include "core/node/control/restore.h"
-#include "core/node/runtime/data_directory.h"
 #include "core/state/feature_hold.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/limits.h"
@@ -11,7 +9,6 @@
 #include "modules/lib/provisioning/request.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

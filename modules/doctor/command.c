@@ -1,6 +1,5 @@
 /* `hivemind doctor`: runs the table of checks, and prints their findings. */
 #include "core/base/memory.h"
-#include "core/base/words.h"
 #include "core/cli/framework/help_topics.h"
 #include "modules/doctor/checks.h"
 #include "modules/lib/admin/extension.h"

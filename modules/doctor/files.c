@@ -1,10 +1,8 @@
 /* Checks of the node's files: its configuration, the cluster key, and the data directory. */
 #include "modules/doctor/checks.h"
 
-#include "core/io/disk/key_file.h"
 #include "core/io/os/directory_listing.h"
 #include "core/io/os/interface_addresses.h"
-#include "core/io/os/text_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

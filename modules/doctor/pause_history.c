@@ -1,8 +1,5 @@
 #include "modules/doctor/pause_history.h"
 
-#include "core/base/hash.h"
-#include "core/base/memory.h"
-
 #define ABSENCE_MAX_MS 300000u /* a longer absence is an outage, which should cause a removal */
 #define CLOCK_SKEW_S   10u
 /* The start of 2020. A machine whose clock is not set has lower boot numbers. */

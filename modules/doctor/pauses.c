@@ -1,6 +1,5 @@
 /* Finds nodes that were removed as failed and rejoined without a restart, as after a pause of a
  * virtual machine. */
-#include "core/base/memory.h"
 #include "modules/doctor/checks.h"
 #include "modules/doctor/pause_history.h"
 

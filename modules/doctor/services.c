@@ -4,12 +4,10 @@
 
 #include "core/cli/problems/problem_query.h"
 #include "core/io/os/interface_addresses.h"
-#include "core/local_system/systemd.h"
 #include "core/service/availability.h"
 #include "core/service/lost_check.h"
 #include "core/service/tags.h"
 #include "core/wire/legacy_phrases.h"
-#include "core/wire/role_request.h"
 #include "modules/lib/provisioning/request.h"
 
 #include <hivemind/dns_requests.h>
@@ -20,7 +18,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
-#include <unistd.h>
 
 #define HTTP_PORT       80
 #define FIRST_CHECK_MS  4000u

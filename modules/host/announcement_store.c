@@ -7,7 +7,6 @@
 #include "core/private_api/host_calls.h"
 #include "core/service/rule_tags.h"
 #include "core/service/service_rules.h"
-#include "core/service/tags.h"
 #include "core/service/ttl_tag.h"
 #include "modules/host/host.h"
 

@@ -1,6 +1,4 @@
 /* Role host: publishes the services of this machine, and their health. */
-#include "core/base/assert.h"
-#include "core/base/words.h"
 #include "core/private_api/host_calls.h"
 #include "core/private_api/host_services.h"
 #include "core/service/lost_check.h"
@@ -9,7 +7,6 @@
 #include "core/service/shutdown_tag.h"
 #include "core/service/tags.h"
 #include "core/service/ttl_tag.h"
-#include "core/wire/feature.h"
 #include "core/wire/legacy_phrases.h"
 #include "modules/host/extension.h"
 #include "modules/host/host.h"

@@ -9,7 +9,6 @@
 #include "core/wire/legacy_phrases.h"
 
 #include <ctype.h>
-#include <stdio.h>
 #include <string.h>
 
 static struct hm_bytes lower_copy(struct hm_bytes text)

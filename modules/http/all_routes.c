@@ -1,11 +1,8 @@
 #include "modules/http/all_routes.h"
 
-#include "core/base/memory.h"
 #include "core/base/release.h"
 #include "core/cli/framework/plugin_loading/module_loader.h"
 #include "modules/http/module_route.h"
-
-#include <stdlib.h>
 
 struct list {
     const struct hm_http_route **items;

@@ -1,7 +1,5 @@
 #include "modules/http/answer_cache.h"
 
-#include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "modules/http/server.h"
 
 #include <hivemind/system.h>

@@ -1,6 +1,5 @@
 #include "modules/http/change_stream.h"
 
-#include "core/base/memory.h"
 #include "modules/http/api.h"
 #include "modules/http/module_route.h"
 

@@ -1,7 +1,5 @@
 #include "modules/http/event_stream.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/output/show.h"
 #include "modules/http/api.h"
 #include "modules/http/request_context.h"

@@ -1,7 +1,6 @@
 /* GET /events: the events of the cluster, in the order of the log. */
 #include "modules/http/route_table.h"
 
-#include "core/base/memory.h"
 #include "core/output/show.h"
 #include "modules/http/api.h"
 

@@ -1,5 +1,4 @@
 /* `hivemind http`: prints the paths of the API. It runs in the command line program. */
-#include "core/base/words.h"
 #include "core/include/hivemind/command.h"
 #include "modules/http/all_routes.h"
 #include "modules/http/route_documentation.h"

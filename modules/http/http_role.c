@@ -1,6 +1,4 @@
 /* The `http` role, which runs the HTTP thread's queries on the node's thread. */
-#include "core/base/memory.h"
-#include "core/base/words.h"
 #include "core/cli/framework/plugin_loading/module_loader.h"
 #include "modules/http/all_routes.h"
 #include "modules/http/api.h"
@@ -11,7 +9,6 @@
 #include <hivemind/module.h>
 #include <hivemind/pending_requests.h>
 
-#include <stdlib.h>
 #include <string.h>
 
 #define ROLE "http"

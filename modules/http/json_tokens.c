@@ -1,8 +1,5 @@
 #include "modules/http/json_tokens.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-
 #include <jansson.h>
 #include <string.h>
 

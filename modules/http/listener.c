@@ -1,6 +1,5 @@
 #include "modules/http/listener.h"
 
-#include "core/base/ids.h"
 #include "core/base/memory.h"
 #include "core/base/socket_address.h"
 #include <hivemind/module.h>

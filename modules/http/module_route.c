@@ -1,6 +1,5 @@
 #include "modules/http/module_route.h"
 
-#include "core/base/memory.h"
 #include "modules/http/change_stream.h"
 
 /* ---- the message ---- */

@@ -1,8 +1,6 @@
 /* The routes that are also CLI commands, generated from core/output/operations.def. */
 #include "modules/http/route_table.h"
 
-#include "core/base/assert.h"
-#include "core/conf/similar_words.h"
 #include "core/conf/tree.h"
 #include "core/output/request_builder.h"
 #include "core/output/show.h"

@@ -1,9 +1,6 @@
 #include "modules/http/permissions.h"
 
-#include "core/base/memory.h"
-#include "core/base/words.h"
 #include "core/conf/plain_file.h"
-#include "core/conf/similar_words.h"
 #include "core/service/name_list.h"
 
 #include <errno.h>

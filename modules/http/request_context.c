@@ -1,8 +1,5 @@
 #include "modules/http/request_context.h"
 
-#include "core/base/assert.h"
-#include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "core/base/utf8.h"
 #include "core/output/request_builder.h"
 #include "modules/http/api.h"

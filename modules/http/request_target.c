@@ -1,6 +1,5 @@
 #include "modules/http/request_target.h"
 
-#include "core/base/memory.h"
 #include "core/base/utf8.h"
 
 #include <ctype.h>

@@ -1,8 +1,5 @@
 #include "modules/http/router.h"
 
-#include "core/base/memory.h"
-#include "core/base/words.h"
-#include "core/conf/similar_words.h"
 #include "core/conf/tree.h"
 #include "modules/http/json_tokens.h"
 

@@ -1,6 +1,5 @@
 #include "modules/http/scope_limits.h"
 
-#include "core/base/memory.h"
 #include "core/private_api/host_services.h"
 #include "core/service/service_rules.h"
 #include "core/service/tags.h"

@@ -1,9 +1,6 @@
 #include "modules/http/server.h"
 
-#include "core/base/assert.h"
 #include "core/base/hash.h"
-#include "core/base/memory.h"
-#include "core/base/socket_address.h"
 
 #include <hivemind/base.h>
 #include <hivemind/system.h>

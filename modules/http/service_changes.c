@@ -1,6 +1,5 @@
 #include "modules/http/service_changes.h"
 
-#include "core/base/memory.h"
 #include "core/service/instance_pager.h"
 #include "core/service/traffic_split.h"
 

@@ -1,7 +1,6 @@
 /* `hivemind https`: manages the certificates of virtual hosts. The nginx nodes validate, store
  * and list them (ngx_hivemind/https/certificate_records.c). */
 #include "core/base/utf8.h"
-#include "core/base/words.h"
 #include "core/cli/framework/plugin_loading/module_commands.h"
 #include "core/io/os/text_file.h"
 #include "core/local_system/program.h"

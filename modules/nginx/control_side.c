@@ -1,7 +1,6 @@
 /* The control side of the nginx role. The records are described in
  * ngx_hivemind/https/certificate_records.h, modules/lib/nginx_protocol/local_config.h,
  * core/service/traffic_split.h and hivemind/sites.h. */
-#include "core/base/words.h"
 #include "core/service/site_declaration.h"
 #include "core/service/traffic_split.h"
 #include "modules/lib/nginx_protocol/local_config.h"

@@ -1,15 +1,12 @@
 #include "modules/nginx/worker_usage.h"
 
-#include "core/base/memory.h"
 #include "core/io/os/directory_listing.h"
 #include "core/io/os/text_file.h"
 #include "modules/lib/installed_software/process_age.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 /* Returns the limit that the worker has reported as exhausted, or 0. Lines are matched from their

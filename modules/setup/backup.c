@@ -1,6 +1,5 @@
 /* `hivemind backup`: runs the daily backup (modules/setup/backup.sh) now. */
 #include "core/cli/framework/cli.h"
-#include "modules/setup/commands.h"
 #include "modules/setup/script_runner.h"
 
 #include <unistd.h>

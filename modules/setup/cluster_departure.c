@@ -1,10 +1,7 @@
 /* Removes a machine from its cluster, before it joins another cluster. */
-#include "core/base/words.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/plugin_loading/admin_hooks.h"
-#include "core/io/disk/disk.h"
 #include "core/io/os/interface_addresses.h"
-#include "core/io/os/process.h"
 #include "core/io/os/text_file.h"
 #include "core/local_system/systemd.h"
 #include "core/node/control/restore.h"

@@ -1,17 +1,13 @@
 #include "modules/setup/config_generator.h"
 
-#include "core/base/words.h"
 #include "core/conf/quoting.h"
-#include "core/io/daemon/daemon.h"
 #include "core/io/os/text_file.h"
 #include "core/local_system/generated_file.h"
 #include "modules/dns/enabled_plugins.h"
 
 #include <hivemind/sites.h>
 
-#include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 /* ---- hivemind.yaml ---- */
 

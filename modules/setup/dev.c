@@ -7,7 +7,6 @@
 #include "core/conf/value.h"
 #include "core/io/os/socket.h"
 #include "core/local_system/generated_file.h"
-#include "modules/setup/commands.h"
 #include "modules/setup/dev_nginx.h"
 #include "modules/setup/keygen.h"
 #include "modules/setup/setup.h"

@@ -1,6 +1,5 @@
 #include "modules/setup/dev_nginx.h"
 
-#include "core/base/memory.h"
 #include "core/cli/framework/cli.h"
 #include "modules/lib/installed_software/nginx_install.h"
 

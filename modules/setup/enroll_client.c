@@ -2,7 +2,6 @@
 #include "modules/setup/enroll_client.h"
 #include "core/io/os/socket.h"
 
-#include "core/base/memory.h"
 #include "core/base/words.h"
 #include "core/crypto/enroll_frames.h"
 #include "core/crypto/signatures.h"

@@ -1,10 +1,7 @@
 /* Steps that create this machine's user, cluster key, bootstrap marker and configuration. */
-#include "core/base/memory.h"
 #include "core/cli/framework/cli.h"
-#include "core/io/disk/disk.h"
 #include "core/io/disk/key_file.h"
 #include "core/io/os/process.h"
-#include "core/io/os/text_file.h"
 #include "core/local_system/program.h"
 #include "modules/control/backup_restore/control_restore.h"
 #include "modules/lib/provisioning/node_keys.h"
@@ -13,7 +10,6 @@
 #include "modules/setup/steps.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>

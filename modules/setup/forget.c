@@ -4,11 +4,9 @@
 #include "core/cli/framework/machine_history.h"
 #include "core/service/availability.h"
 #include "core/state/authorization.h"
-#include "core/state/members.h"
 #include "core/state/outage_records.h"
 #include "core/state/standby_records.h"
 #include "core/wire/limits.h"
-#include "modules/setup/commands.h"
 
 #include <hivemind/sites.h>
 

@@ -1,6 +1,5 @@
 /* `hivemind init` and `hivemind restore`: set up this machine as the first node of a new or a
  * restored cluster. */
-#include "core/base/memory.h"
 #include "core/cli/commands/authorization/join_token.h"
 #include "core/cli/problems/problem_query.h"
 #include "core/io/disk/key_file.h"

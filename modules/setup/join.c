@@ -1,15 +1,12 @@
 /* `hivemind join`: makes this machine a node of an existing cluster, with a join token. */
-#include "core/base/memory.h"
 #include "core/cli/commands/authorization/join_token.h"
 #include "core/cli/framework/cli.h"
 #include "core/io/disk/key_file.h"
 #include "core/io/os/interface_addresses.h"
-#include "core/io/os/text_file.h"
 #include "core/local_system/generated_file.h"
 #include "core/state/authorization.h"
 #include "modules/lib/provisioning/nginx_generator.h"
 #include "modules/lib/provisioning/plan.h"
-#include "modules/setup/commands.h"
 #include "modules/setup/enroll_client.h"
 #include "modules/setup/setup.h"
 

@@ -1,11 +1,9 @@
 /* `hivemind keygen`: generates the key files of a cluster, or one plain key. */
 #include "modules/setup/keygen.h"
-#include "core/base/assert.h"
 
 #include "core/cli/commands/authorization/join_token.h"
 #include "core/cli/framework/cli.h"
 #include "core/io/disk/key_file.h"
-#include "modules/setup/commands.h"
 
 #include <errno.h>
 #include <stdio.h>

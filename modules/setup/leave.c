@@ -1,12 +1,10 @@
 /* `hivemind leave`: removes a node from the cluster, and stops it. */
 #include "modules/setup/leave.h"
-#include "core/base/memory.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/plugin_loading/admin_hooks.h"
 #include "core/local_system/program.h"
 #include "core/local_system/systemd.h"
 #include "modules/lib/provisioning/service_readiness.h"
-#include "modules/setup/commands.h"
 #include "modules/setup/script_runner.h"
 
 #include <errno.h>

@@ -1,7 +1,6 @@
 /* Step that starts the node, and waits until it answers. */
 #include "core/base/words.h"
 #include "core/cli/framework/cli.h"
-#include "core/io/daemon/daemon.h"
 #include "core/local_system/program.h"
 #include "core/local_system/systemd.h"
 #include "modules/lib/installed_software/process_age.h"

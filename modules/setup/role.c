@@ -2,7 +2,6 @@
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/node_paths.h"
 #include "core/cli/framework/settings_reader.h"
-#include "modules/setup/commands.h"
 #include "modules/setup/script_runner.h"
 #include "modules/setup/setup.h"
 

@@ -1,8 +1,6 @@
 /* Runs the steps that make this machine a node, and prints the result. */
 #include "modules/setup/setup.h"
 
-#include "core/base/assert.h"
-#include "core/cli/commands/services/propagation_output.h"
 #include "core/conf/value.h"
 #include "core/io/os/text_file.h"
 #include "core/local_system/program.h"

@@ -1,6 +1,5 @@
 /* Prints the result of a setup, and suggests the next steps. */
 #include "core/cli/commands/services/propagation_output.h"
-#include "modules/setup/setup.h"
 #include "modules/setup/steps.h"
 
 #include <hivemind/sites.h>

@@ -8,7 +8,6 @@
 #include <hivemind/base.h>
 
 #include <stdio.h>
-#include <string.h>
 
 /* Larger changes are announced without values, and the peers pull them page by page. Peers pull
  * every second, so a slower push would transfer the rows twice. */

@@ -6,7 +6,6 @@
 #include <hivemind/http.h>
 #include <hivemind/json.h>
 #include <hivemind/sites.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 

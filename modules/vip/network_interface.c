@@ -10,7 +10,6 @@
 #include <netinet/if_ether.h>
 #include <netpacket/packet.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>

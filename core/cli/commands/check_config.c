@@ -1,6 +1,4 @@
 /* `hivemind check-config`: reports all errors of a configuration. */
-#include "core/base/memory.h"
-#include "core/base/words.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/installation.h"
 #include "core/cli/framework/node_conflicts.h"

@@ -1,6 +1,4 @@
 /* The commands of core/output/operations.def, which are also routes of the HTTP API. */
-#include "core/base/assert.h"
-#include "core/base/utf8.h"
 #include "core/cli/commands/services/declared_services.h"
 #include "core/cli/commands/services/health_wait.h"
 #include "core/cli/commands/services/propagation_output.h"

@@ -1,14 +1,11 @@
 /* Command line parsing: finds a command in its group, parses words and options with argp, and runs
  * it. */
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/base/renamed_names.h"
 #include "core/base/secrets.h"
 #include "core/base/words.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/help_topics.h"
 #include "core/conf/error_list.h"
-#include "core/conf/similar_words.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -2,7 +2,6 @@
  * source tree. tests/system/cli/test_manual.py checks that every page has a topic. */
 #include "core/cli/framework/help_topics.h"
 
-#include "core/base/words.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/markdown.h"
 #include "core/io/os/text_file.h"

@@ -1,5 +1,4 @@
 #include "core/cli/framework/markdown.h"
-#include "core/base/words.h"
 
 #include <ctype.h>
 #include <stdio.h>

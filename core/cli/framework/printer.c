@@ -8,7 +8,6 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 void hm_text_table_print(const struct hm_text_table *table)
 {

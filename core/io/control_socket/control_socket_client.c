@@ -1,5 +1,4 @@
 /* The client of the control socket, for commands. All functions block. */
-#include "core/base/memory.h"
 #include "core/io/control_socket/control_socket.h"
 #include "core/io/os/port_lookup.h"
 #include "core/io/os/unix_group.h"

@@ -1,5 +1,4 @@
 /* Locates and creates control sockets. */
-#include "core/base/memory.h"
 #include "core/io/control_socket/control_socket.h"
 #include "core/io/os/unix_group.h"
 

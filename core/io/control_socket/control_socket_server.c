@@ -1,13 +1,10 @@
 /* The server of the control socket, in the node. */
 #include "core/io/control_socket/control_socket.h"
 
-#include "core/base/assert.h"
 #include "core/base/hash_index.h"
-#include "core/base/memory.h"
 #include "core/io/os/loop_handles.h"
 
 #include <errno.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 

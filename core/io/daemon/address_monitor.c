@@ -1,6 +1,5 @@
 #include "core/io/daemon/address_monitor.h"
 
-#include "core/base/memory.h"
 #include "core/io/control_socket/control_socket.h"
 #include "core/io/daemon/address_selection.h"
 #include "core/io/daemon/join_routes.h"

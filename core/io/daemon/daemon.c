@@ -1,7 +1,5 @@
 #include "core/io/daemon/daemon.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/crypto/token_text.h"
 #include "core/io/control_socket/control_socket.h"
 #include "core/io/disk/disk.h"

@@ -1,6 +1,5 @@
 #include "core/io/daemon/join_routes.h"
 
-#include "core/base/memory.h"
 #include "core/io/os/loop_handles.h"
 #include "core/io/os/socket.h"
 

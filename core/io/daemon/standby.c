@@ -1,6 +1,5 @@
 #include "core/io/daemon/standby.h"
 
-#include "core/base/memory.h"
 #include "core/io/control_socket/control_socket.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/wire/node_conditions.h"

@@ -1,7 +1,5 @@
 #include "core/io/disk/disk.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/io/os/loop_handles.h"
 
 #include <hivemind/system.h>

@@ -1,5 +1,4 @@
 /* Opens the data directory at the start of a node: creates, locks and reads it. */
-#include "core/base/memory.h"
 #include "core/io/disk/disk.h"
 #include "core/io/os/directory_listing.h"
 #include "core/io/os/text_file.h"

@@ -1,8 +1,5 @@
 #include "core/io/disk/key_file.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <sodium.h>

@@ -1,6 +1,5 @@
 #include "core/io/disk/token_file.h"
 
-#include "core/base/memory.h"
 #include "core/base/secrets.h"
 
 #include <errno.h>

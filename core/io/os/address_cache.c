@@ -1,7 +1,5 @@
 #include "core/io/os/address_cache.h"
 
-#include "core/base/memory.h"
-
 #include <hivemind/system.h>
 
 #include <poll.h>

@@ -1,9 +1,7 @@
 /* Runs commands for roles, with a concurrency limit. A command's input is written to a pipe
  * before the command starts. Its exit is detected through a pidfd (pidfd_open(2)). */
-#include "core/base/assert.h"
 #include "core/base/bytes.h"
 #include "core/base/child_process.h"
-#include "core/base/memory.h"
 #include "core/base/pidfd.h"
 #include <hivemind/module.h>
 

@@ -1,6 +1,5 @@
 #include "core/io/os/default_gateways.h"
 
-#include "core/base/memory.h"
 #include "core/io/os/netlink.h"
 
 #include <hivemind/system.h>

@@ -1,6 +1,5 @@
 #include "core/io/os/interface_addresses.h"
 
-#include "core/base/memory.h"
 #include "core/io/os/netlink.h"
 #include "core/io/os/socket.h"
 

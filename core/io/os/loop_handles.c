@@ -1,8 +1,5 @@
 #include "core/io/os/loop_handles.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-
 /* The libuv handle must be the first field, because its close callback frees the struct through
  * the handle's address. */
 struct hm_watch {

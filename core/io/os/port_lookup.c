@@ -1,6 +1,5 @@
 #include "core/io/os/port_lookup.h"
 
-#include "core/base/memory.h"
 #include "core/base/utf8.h"
 #include "core/io/os/directory_listing.h"
 #include "core/io/os/interface_addresses.h"

@@ -1,6 +1,5 @@
 #include "core/io/os/resolver.h"
 
-#include "core/base/memory.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/io/os/loop_handles.h"
 #include "core/io/os/socket.h"

@@ -1,5 +1,4 @@
 #include "core/io/os/socket.h"
-#include "core/base/memory.h"
 
 #include <hivemind/module.h>
 

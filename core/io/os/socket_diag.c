@@ -1,6 +1,5 @@
 #include "core/io/os/socket_diag.h"
 
-#include "core/base/memory.h"
 #include "core/io/os/netlink.h"
 
 #include <linux/inet_diag.h>

@@ -1,6 +1,5 @@
 #include "core/io/os/systemd_notify.h"
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
 
 #include <stdint.h>

@@ -1,6 +1,5 @@
 #include "core/io/os/systemd_watchdog.h"
 
-#include "core/base/memory.h"
 #include "core/io/os/loop_handles.h"
 #include "core/io/os/systemd_notify.h"
 

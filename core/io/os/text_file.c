@@ -1,7 +1,5 @@
 #include "core/io/os/text_file.h"
 
-#include "core/base/memory.h"
-
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>

@@ -2,7 +2,6 @@
  * of this cluster costs two hashes and gets no response. Signature checks are rate-limited:
  * globally for requests that the cluster would accept, and per source for all others. Responses
  * are cached, so a retried or replayed request gets the same bytes again. */
-#include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/io/transport/transport_internal.h"
 

@@ -1,7 +1,6 @@
 /* The federation client, which sends role requests to other clusters. Each request uses a
  * separate connection, sealed with the federation key: the two preambles, an empty frame that
  * proves possession of the key, the request, and the response. */
-#include "core/base/memory.h"
 #include "core/io/transport/transport_internal.h"
 
 #include <errno.h>

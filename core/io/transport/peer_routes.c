@@ -4,7 +4,6 @@
  * hellos, and deliver the answers after that process has ended. So a route changes its session only
  * for an answer that echoes the salt that the route has named. That salt is a random challenge at
  * first, and later the salt of a process, which no earlier process can have known. */
-#include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/io/transport/transport_internal.h"
 

@@ -4,7 +4,6 @@
  * this process recently sent to that address, which an off-path attacker cannot guess. A firewall
  * may reject only datagrams, so a TCP connection must be refused too. Hosts rate-limit these errors
  * (icmp_ratelimit: one per second after the first six), so each triggers several TCP attempts. */
-#include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/io/transport/transport_internal.h"

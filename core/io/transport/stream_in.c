@@ -1,9 +1,6 @@
 /* Incoming streams of the transport. Both ends send a preamble. The peer then authenticates with
  * a frame that is empty or contains its signature, and all later frames carry payloads. Until
  * then, a connection costs only one small struct, for a few seconds. */
-#include "core/base/assert.h"
-#include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "core/io/transport/transport_internal.h"
 
 #include <hivemind/base.h>

@@ -1,6 +1,5 @@
 /* Outgoing streams of the transport: connected on demand or held open, written in order, closed
  * when idle. */
-#include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/io/transport/transport_internal.h"

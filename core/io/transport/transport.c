@@ -1,7 +1,5 @@
 #include "core/io/transport/transport.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/io/transport/transport_internal.h"
 
 #include <hivemind/system.h>

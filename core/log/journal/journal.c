@@ -1,6 +1,5 @@
 #include "core/log/journal/journal.h"
 
-#include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/log/journal/journal_format.h"

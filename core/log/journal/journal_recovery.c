@@ -1,5 +1,4 @@
 /* Recovery of the journal: reads the segments and snapshots of a directory, and restores logs. */
-#include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/log/journal/journal.h"

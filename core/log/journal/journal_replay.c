@@ -1,7 +1,5 @@
 #include "core/log/journal/journal_replay.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/log/journal/journal_format.h"
 
 #include <inttypes.h>

@@ -1,5 +1,4 @@
 /* Segment recycling. Finds the obsolete segments, which form the reserve for future segments. */
-#include "core/base/memory.h"
 #include "core/log/journal/journal.h"
 #include "core/log/journal/journal_format.h"
 

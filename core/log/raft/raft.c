@@ -1,7 +1,5 @@
 #include "core/log/raft/raft.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/log/raft/raft_internal.h"
 
 /* A term this far above the current term is rejected as forged, because a single message with

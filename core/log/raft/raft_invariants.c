@@ -1,7 +1,6 @@
 /* Invariants of the Raft engine, asserted after every input so that a bug aborts the process
  * before it affects other nodes. Conditions that a message or a committed entry could violate
  * are validated on input instead, because an assertion would crash all voters at once. */
-#include "core/base/assert.h"
 #include "core/log/raft/raft_internal.h"
 
 /* base <= applied <= commit <= last. While the leader's snapshot is being written, the log

@@ -1,5 +1,4 @@
 /* The in-memory Raft log: the entries after the last snapshot, by index. */
-#include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/log/raft/raft_internal.h"
 

@@ -1,5 +1,4 @@
 /* The leader's per-peer replication state, and the time of the last contact with a quorum. */
-#include "core/base/memory.h"
 #include "core/log/raft/raft_internal.h"
 
 /* How long the leader keeps notifying a removed node, in election timeouts. */

@@ -1,7 +1,5 @@
 /* Persists and restores the term, vote, entries and snapshots, which must be durable before Raft
  * acts on them. */
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/log/raft/raft_internal.h"
 
 /* Maximum number of entries in one log_append message. */

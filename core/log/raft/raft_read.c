@@ -1,5 +1,4 @@
 /* Linearizable reads: the leader confirms its leadership before it responds (dissertation, 6.4). */
-#include "core/base/memory.h"
 #include "core/log/raft/raft_internal.h"
 
 #define READS_MAX 65536u

@@ -1,5 +1,4 @@
 /* Log replication: sends and receives entries and heartbeats, and advances the commit index. */
-#include "core/base/assert.h"
 #include "core/log/raft/raft_internal.h"
 
 #define COMMIT_REST_MS 2u /* minimum interval between commit-only messages */

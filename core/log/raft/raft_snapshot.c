@@ -1,6 +1,4 @@
 /* Log compaction, and snapshot transfer to followers that are too far behind. */
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/log/raft/raft_internal.h"
 
 #include <string.h>

@@ -4,7 +4,6 @@
 #include "core/state/declared_sites.h"
 #include "core/state/outage_records.h"
 
-#include "core/base/memory.h"
 #include "core/crypto/signatures.h"
 #include "core/node/catalog/host_table.h"
 #include "core/node/catalog/packed_services.h"

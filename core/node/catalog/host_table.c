@@ -1,7 +1,6 @@
 #include "core/node/catalog/host_table.h"
 
 #include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "core/node/catalog/instances.h"
 
 #define PREFETCH_STEP    4u /* items between two stages of prefetch_items() */

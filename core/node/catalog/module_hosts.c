@@ -2,7 +2,6 @@
 
 #include "core/service/site_selection.h"
 
-#include "core/base/memory.h"
 #include "core/node/catalog/host_table.h"
 #include "core/node/catalog/instances.h"
 #include "core/node/catalog/packed_services.h"

@@ -1,6 +1,5 @@
 #include "core/node/catalog/packed_services.h"
 
-#include "core/base/memory.h"
 #include "core/service/ttl_tag.h"
 
 #include <string.h>

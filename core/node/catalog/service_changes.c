@@ -1,9 +1,5 @@
 #include "core/node/catalog/service_changes.h"
 
-#include "core/base/memory.h"
-
-#include <stdlib.h>
-
 /* The services of a config, sorted by name. Services with the same name retain their order in
  * the config. */
 struct sorted_services {

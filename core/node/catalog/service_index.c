@@ -1,9 +1,7 @@
 #include "core/node/catalog/service_index.h"
 
-#include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/base/search.h"
 #include "core/node/catalog/instances.h"
 #include "core/state/declared_sites.h"
 

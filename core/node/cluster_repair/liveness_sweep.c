@@ -2,7 +2,6 @@
  * members can be declared failed. */
 #include "core/node/cluster_repair/cluster_repair.h"
 
-#include "core/base/hash.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/peers.h"
 

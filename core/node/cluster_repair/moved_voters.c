@@ -2,8 +2,6 @@
 #include "core/node/cluster_repair/cluster_repair.h"
 
 #include "core/node/runtime/io_queue.h"
-#include "core/node/runtime/node_permissions.h"
-#include "core/node/runtime/trusted_nodes.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,6 @@
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/policy.h"
-#include "core/node/runtime/trusted_nodes.h"
 #include "core/service/host_config.h"
 #include "core/state/authorization.h"
 

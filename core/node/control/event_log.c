@@ -4,7 +4,6 @@
 #include "core/node/control/event_log_internal.h"
 #include "core/node/control/member_removal.h"
 
-#include "core/base/assert.h"
 #include "core/crypto/signatures.h"
 #include "core/node/control/join_requests.h"
 #include "core/node/control/proposals.h"
@@ -20,7 +19,6 @@
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
-#include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
 #include "core/state/feature_hold.h"
 

@@ -2,7 +2,6 @@
  * the roles that it requested, and the feed positions. */
 #include "core/node/control/join_requests.h"
 
-#include "core/base/hash.h"
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/trusted_nodes.h"

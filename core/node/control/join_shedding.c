@@ -3,7 +3,6 @@
 #include "core/base/hash.h"
 #include "core/node/control/control_status.h"
 #include "core/node/runtime/io_queue.h"
-#include "core/node/runtime/peers.h"
 
 /* The limits for the joins of hosts. The backlog stays far below the timeouts of a join. */
 #define BACKLOG_MAX_MS  300u

@@ -3,7 +3,6 @@
 #include "core/node/control/member_removal.h"
 
 #include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/control/member_removal_internal.h"
 #include "core/node/control/proposals.h"

@@ -5,7 +5,6 @@
 #include "core/node/control/recovery.h"
 #include "core/node/control/event_log.h"
 
-#include "core/base/assert.h"
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/control/control_status.h"
 #include "core/node/log_management/named_logs.h"

@@ -1,6 +1,5 @@
 #include "core/node/control/upgrade_hold.h"
 
-#include "core/base/assert.h"
 #include "core/node/log_management/log_records.h"
 #include "core/state/feature_hold.h"
 

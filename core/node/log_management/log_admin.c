@@ -2,7 +2,6 @@
  * change is conditional on the record being unchanged since it was read (compare-and-swap). */
 #include "core/node/log_management/log_admin.h"
 
-#include "core/base/assert.h"
 #include "core/node/log_management/log_records.h"
 #include "core/node/log_management/voter_selection.h"
 #include "core/node/runtime/generation.h"

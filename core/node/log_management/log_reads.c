@@ -1,7 +1,6 @@
 #include "core/node/log_management/log_reads.h"
 
 #include "core/node/runtime/incoming_requests.h"
-#include "core/node/runtime/trusted_nodes.h"
 
 #include <string.h>
 

@@ -3,7 +3,6 @@
  * retry does not append the entry twice. */
 #include "core/node/log_management/log_requests.h"
 
-#include "core/base/assert.h"
 #include "core/node/log_management/leader_queries.h"
 #include "core/node/log_management/log_admin.h"
 #include "core/node/log_management/log_clock.h"
@@ -13,12 +12,9 @@
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/io_queue.h"
-#include "core/node/runtime/node_permissions.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
-
-#include <stdio.h>
 
 /* The calls of kind HM_CALL_LOG. A zeroed struct is a valid initial state. */
 struct hm_log_calls {

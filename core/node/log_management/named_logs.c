@@ -2,7 +2,6 @@
  * their records in the event log. */
 #include "core/node/log_management/named_logs.h"
 
-#include "core/base/hash.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/state/departures.h"
 

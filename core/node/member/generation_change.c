@@ -8,7 +8,6 @@
 #include "core/node/member/joining/joining.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/io_queue.h"
-#include "core/node/runtime/node_permissions.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/control_release.h"

@@ -13,7 +13,6 @@
 #include "core/node/runtime/node_permissions.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
-#include "core/node/runtime/trusted_nodes.h"
 
 #define REPORT_AGAIN_MS 1000u
 #define RELAYED_GRACE_MAX_S \

@@ -7,7 +7,6 @@
 #include "core/node/member/joining/join_advice.h"
 #include "core/node/member/joining/joining.h"
 #include "core/node/member/known_members.h"
-#include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/peers.h"

@@ -2,7 +2,6 @@
  * to the modules. */
 #include "core/node/member/user_events.h"
 
-#include "core/base/utf8.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/incoming_requests.h"

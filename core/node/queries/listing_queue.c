@@ -1,6 +1,5 @@
 #include "core/node/queries/listing_queue.h"
 
-#include "core/base/assert.h"
 #include "core/node/runtime/incoming_requests.h"
 
 #define LISTINGS_QUEUED_MAX 2048u

@@ -2,7 +2,6 @@
  * generations. */
 #include "core/node/runtime/generation.h"
 
-#include "core/base/hash.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/node_struct.h"
 

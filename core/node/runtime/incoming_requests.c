@@ -1,16 +1,12 @@
 /* Requests to this node: tokens, quotas, responses and held requests. */
 #include "core/node/runtime/incoming_requests.h"
 
-#include "core/base/assert.h"
-#include "core/base/hash.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/node_permissions.h"
 #include "core/node/runtime/node_struct.h"
 #include "core/wire/role_request.h"
 
-#include <stdarg.h>
 #include <stddef.h>
-#include <stdio.h>
 #include <string.h>
 
 /* An unanswered request is dropped after this time. */

@@ -2,12 +2,10 @@
  * adapter to perform. */
 #include "core/node/runtime/io_queue.h"
 
-#include "core/base/hash.h"
 #include "core/node/runtime/envelope.h"
 #include "core/node/runtime/node_struct.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/policy.h"
-#include "core/node/runtime/trusted_nodes.h"
 
 #include <ctype.h>
 #include <stdarg.h>

@@ -7,7 +7,6 @@
 #include "core/node/runtime/policy.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
-#include "core/state/authorization_rules.h"
 #include "core/state/departures.h"
 #include "core/state/scopes.h"
 #include "core/wire/role_request.h"

@@ -1,7 +1,6 @@
 /* Requests from this node to the log, and commands that this node forwards to other nodes. */
 #include "core/node/runtime/outgoing_requests.h"
 
-#include "core/base/assert.h"
 #include "core/log/client_calls.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/io_queue.h"

@@ -1,7 +1,6 @@
 /* The state machine for a node's phases: the allowed transitions and their side effects. */
 #include "core/node/runtime/phase.h"
 
-#include "core/base/assert.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/node_struct.h"
 

@@ -1,8 +1,6 @@
 /* Compiles policy.def into a table, and checks that every message has a row. */
 #include "core/node/runtime/policy.h"
 
-#include "core/base/memory.h"
-
 #include <stddef.h>
 #include <string.h>
 

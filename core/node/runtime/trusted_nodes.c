@@ -1,6 +1,5 @@
 #include "core/node/runtime/trusted_nodes.h"
 
-#include "core/base/hash.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/io_queue.h"

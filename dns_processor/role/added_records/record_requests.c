@@ -2,7 +2,6 @@
  * and written on condition that the name is unchanged. After a conflict, the request is retried
  * as soon as this node has applied the conflicting change. */
 
-#include "core/base/words.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/adapter/role_records.h"
 #include "dns_processor/role/added_records/record_rules.h"

@@ -1,6 +1,5 @@
 #include "dns_processor/role/added_records/record_rules.h"
 
-#include "core/base/words.h"
 #include "core/wire/legacy_phrases.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/adapter/role_records.h"

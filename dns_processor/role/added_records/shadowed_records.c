@@ -1,6 +1,5 @@
 /* Logs a warning when static records are shadowed by a service, virtual host or host with the
  * same name. `hivemind dns list` shows all shadowed records. */
-#include "core/base/words.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/answers/rebuild_queue.h"
 #include "dns_processor/records/zone_image.h"

@@ -1,6 +1,5 @@
 #include "dns_processor/role/zone_images/committed_hosts.h"
 
-#include "core/base/memory.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/role/zone_records.h"
 

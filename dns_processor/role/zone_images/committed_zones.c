@@ -4,9 +4,6 @@
  * separate step of the history. */
 #include "dns_processor/role/zone_images/committed_zones.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-#include "core/base/words.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/zone_history.h"

@@ -1,6 +1,5 @@
 #include "dns_processor/role/zone_images/zone_history.h"
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "dns_processor/wire/packet.h"
 

@@ -1,7 +1,5 @@
 #include "dns_processor/role/zone_images/zone_image_builder.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "dns_processor/adapter/catalog_sync.h"
 
 #define MERGE_BATCH_NAMES 250u

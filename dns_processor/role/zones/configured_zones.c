@@ -1,9 +1,6 @@
 #include "dns_processor/role/zones/configured_zones.h"
 
-#include "core/base/assert.h"
-#include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/base/words.h"
 #include "core/wire/legacy_phrases.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/settings/zone_options.h"

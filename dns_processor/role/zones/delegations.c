@@ -1,8 +1,5 @@
 #include "dns_processor/role/zones/delegations.h"
 
-#include "core/base/hash.h"
-#include "core/base/memory.h"
-#include "core/base/words.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/settings/zone_options.h"
 

@@ -1,7 +1,5 @@
 #include "dns_processor/role/zones/zone_blocks.h"
 
-#include "core/base/hash.h"
-#include "core/base/search.h"
 #include "dns_processor/role/zone_records.h"
 #include "dns_processor/settings/zone_options.h"
 

@@ -1,5 +1,4 @@
 /* Handles `hivemind dns zones` and `hivemind dns forget` in a DNS node. */
-#include "dns_processor/records/static_records.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/settings/zone_options.h"

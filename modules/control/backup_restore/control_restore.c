@@ -1,7 +1,6 @@
 /* `hivemind control restore`: creates the data directory of a control node from a backup, after all
  * control nodes have lost their data. */
 #include "modules/control/backup_restore/control_restore.h"
-#include "core/base/memory.h"
 #include "core/cli/framework/installation.h"
 #include "core/cli/framework/node_paths.h"
 #include "core/io/disk/disk.h"
@@ -15,7 +14,6 @@
 #include "modules/control/backup_restore/backup_reader.h"
 #include "modules/control/backup_restore/locked_directory.h"
 #include "modules/control/backup_restore/upgrade_findings.h"
-#include "modules/control/commands.h"
 #include "modules/lib/common/connection_probe.h"
 
 #include <hivemind/sites.h>

@@ -1,8 +1,6 @@
 #include "modules/control/backup_restore/locked_directory.h"
 
-#include "core/base/memory.h"
 #include "core/cli/framework/cli.h"
-#include "core/io/os/text_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

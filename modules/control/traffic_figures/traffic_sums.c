@@ -1,7 +1,5 @@
 #include "modules/control/traffic_figures/traffic_sums.h"
 
-#include "core/base/hash.h"
-
 /* More than one reply can have, so that one compromised nginx cannot displace all other rows. */
 #define SUMS_MAX         (2 * HM_TRAFFIC_REPLY_ROWS_MAX)
 #define ELEVATED_PERCENT 2u

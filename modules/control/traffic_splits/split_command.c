@@ -1,7 +1,6 @@
 /* `hivemind split`: shows, sets or ends the traffic split of a service. */
 #include "core/cli/framework/plugin_loading/module_commands.h"
 #include "core/service/traffic_split.h"
-#include "modules/control/commands.h"
 #include "modules/control/nginx_report.h"
 
 #include <hivemind/json.h>

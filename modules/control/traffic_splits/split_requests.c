@@ -6,13 +6,11 @@
 #include "core/service/availability.h"
 #include "core/service/traffic_split.h"
 #include "core/state/declared_sites.h"
-#include "core/wire/feature.h"
 #include "modules/control/nginx_fanout.h"
 #include "modules/control/setting_review.h"
 #include "modules/lib/nginx_protocol/requests.h"
 
 #include <hivemind/records.h>
-#include <hivemind/sites.h>
 
 #include <jansson.h>
 #include <stdlib.h>

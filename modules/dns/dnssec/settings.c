@@ -1,6 +1,5 @@
 #include "modules/dns/dnssec/settings.h"
 
-#include "core/base/memory.h"
 #include "dns_processor/dnssec/key.h"
 #include "dns_processor/dnssec/p256.h"
 #include "dns_processor/dnssec/signatures.h"

@@ -1,8 +1,6 @@
 /* Reads a DNSSEC key in BIND's format: NAME.key contains the DNSKEY record, and NAME.private the
  * private key. */
 #include "modules/dns/dnssec/signing_key_file.h"
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/dnssec/key.h"
 #include "dns_processor/records/ldns_records.h"

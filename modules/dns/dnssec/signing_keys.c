@@ -1,7 +1,5 @@
 /* DNSSEC: creates, renews and replaces the keys of signed zones, in the steps of
  * rollover_stages.h, which are committed. */
-#include "core/base/memory.h"
-#include "core/base/words.h"
 #include "modules/lib/common/clock_check.h"
 
 #include "core/wire/legacy_phrases.h"

@@ -2,7 +2,6 @@
  * with Protocol Buffers. The 15 fields are encoded here by hand: a library would allocate memory
  * for each message, and need four times as much code. */
 #include "core/base/bytes.h"
-#include "core/base/memory.h"
 #include "core/base/release.h"
 #include "dns_processor/plugins.h"
 #include "modules/dns/dnstap/frame_stream.h"

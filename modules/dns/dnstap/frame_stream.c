@@ -1,8 +1,6 @@
 #include "modules/dns/dnstap/frame_stream.h"
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/base/socket_address.h"
 #include "dns_processor/wire/packet.h"
 
 #include <hivemind/base.h>

@@ -4,9 +4,7 @@
  * The last write of a new version points the `file` option to that version
  * and removes the old blocks. Blocks that do not fit into that write are written earlier, and
  * have no effect until then. */
-#include "core/base/hash.h"
 #include "core/base/hash_index.h"
-#include "core/base/memory.h"
 #include "core/conf/error_list.h"
 #include "core/wire/legacy_phrases.h"
 #include "dns_processor/role/subsystems.h"

@@ -1,5 +1,4 @@
 /* Handles `hivemind dns export` on a DNS node: sends the committed zone one page at a time. */
-#include "core/base/memory.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "modules/dns/secondary/secondary_zones.h"

@@ -1,8 +1,6 @@
 /* `hivemind dns import`: copies the records of another server's zone to a zone of the cluster.
  * The command reads the zone, and sends the changes of each name to a DNS node
  * (import_requests.c). */
-#include "core/base/memory.h"
-#include "core/base/words.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/commands/record_batch.h"
 #include "dns_processor/records/static_records.h"
@@ -12,7 +10,6 @@
 #include "modules/dns/tsig/key_commands.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 enum { DRY_RUN = 'n', REPLACE = 256, TSIG, SERVERS };

@@ -1,7 +1,5 @@
 #include "modules/dns/keystore/sealed_keys.h"
 
-#include "core/base/assert.h"
-#include "core/base/words.h"
 #include "dns_processor/role/subsystems.h"
 #include "modules/lib/common/shared_secret.h"
 #include "modules/lib/dns_protocol/messages.h"

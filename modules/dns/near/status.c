@@ -1,5 +1,4 @@
 /* Adds the problems of the `near` filter to `hivemind status`. */
-#include "core/base/memory.h"
 #include "dns_processor/plugins.h"
 #include "dns_processor/role/filter_settings.h"
 #include "dns_processor/role/subsystems.h"

@@ -1,6 +1,5 @@
 #include "modules/dns/secondary/axfr_over_tcp.h"
 
-#include "core/base/memory.h"
 #include "core/base/socket_address.h"
 
 #include <hivemind/system.h>

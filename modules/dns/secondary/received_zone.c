@@ -1,6 +1,5 @@
 #include "modules/dns/secondary/received_zone.h"
 
-#include "core/base/memory.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/wire/packet.h"
 

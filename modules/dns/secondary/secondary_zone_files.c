@@ -1,7 +1,6 @@
 #include "modules/dns/secondary/secondary_zone_files.h"
 
 #include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "core/conf/plain_file.h"
 #include "core/io/disk/disk.h"
 #include "dns_processor/answers/map_writer.h"

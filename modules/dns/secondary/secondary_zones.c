@@ -6,10 +6,7 @@
  * expires too early, or stays valid for one more expiry period. */
 #include "modules/dns/secondary/secondary_zones.h"
 
-#include "core/base/assert.h"
-#include "core/base/hash.h"
 #include "core/base/hash_index.h"
-#include "core/base/memory.h"
 #include "core/base/random.h"
 #include "dns_processor/dnssec/nsec3.h"
 #include "dns_processor/role/listen_addresses.h"

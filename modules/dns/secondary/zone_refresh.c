@@ -1,6 +1,5 @@
 #include "modules/dns/secondary/zone_refresh.h"
 
-#include "core/base/memory.h"
 #include "modules/dns/secondary/axfr_over_tcp.h"
 #include "modules/dns/secondary/received_zone.h"
 

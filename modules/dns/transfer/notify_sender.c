@@ -7,7 +7,6 @@
  *
  * A secondary ignores a serial that is lower than its own. When the zone's serial may have gone
  * backward, each secondary that acknowledges a NOTIFY is therefore asked once for its serial. */
-#include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "dns_processor/records/ldns_records.h"
 #include "dns_processor/role/peers.h"
@@ -20,7 +19,6 @@
 #include "modules/dns/transfer/outgoing_transfers.h"
 #include "modules/lib/dns_protocol/messages.h"
 
-#include <string.h>
 #include <sys/random.h>
 #include <sys/socket.h>
 #include <unistd.h>

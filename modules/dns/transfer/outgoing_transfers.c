@@ -1,11 +1,7 @@
 #include "modules/dns/transfer/outgoing_transfers.h"
 
-#include "core/base/assert.h"
-#include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
-#include "dns_processor/settings/zone_options.h"
 #include "modules/dns/transfer/transfer_messages.h"
 
 #include <hivemind/system.h>

@@ -1,6 +1,5 @@
 #include "modules/dns/transfer/secondaries.h"
 
-#include "core/base/memory.h"
 #include "core/conf/value.h"
 #include "dns_processor/wire/packet.h"
 

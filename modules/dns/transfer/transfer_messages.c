@@ -1,7 +1,5 @@
 #include "modules/dns/transfer/transfer_messages.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "dns_processor/dnssec/signed_zone.h"
 
 #include <string.h>

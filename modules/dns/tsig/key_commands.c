@@ -1,7 +1,6 @@
 /* `hivemind dns key`: manages TSIG keys through a DNS node (tsig_key_requests.c). Secrets are
  * read from files, because other users can see the arguments of a program. */
 #include "modules/dns/tsig/key_commands.h"
-#include "core/base/memory.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/wire/tsig.h"
 #include "modules/lib/dns_protocol/messages.h"

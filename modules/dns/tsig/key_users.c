@@ -2,7 +2,6 @@
 #include "modules/dns/tsig/key_users.h"
 
 #include "dns_processor/role/subsystems.h"
-#include "dns_processor/settings/zone_options.h"
 #include "modules/dns/keystore/sealed_keys.h"
 
 #include <string.h>

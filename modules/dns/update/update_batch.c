@@ -1,7 +1,5 @@
 #include "modules/dns/update/update_batch.h"
 
-#include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "dns_processor/role/added_records/record_rules.h"
 #include "modules/dns/update/update_signatures.h"
 

@@ -1,6 +1,5 @@
 #include "modules/dns/update/update_grants.h"
 
-#include "core/base/memory.h"
 #include "core/base/search.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/wire/record_types.h"

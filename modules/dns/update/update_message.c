@@ -1,6 +1,5 @@
 #include "modules/dns/update/update_message.h"
 
-#include "core/base/memory.h"
 #include "dns_processor/records/ldns_records.h"
 #include "dns_processor/records/record_validation.h"
 #include "dns_processor/records/static_records.h"

@@ -2,8 +2,6 @@
  * the node's thread, which validates all waiting updates and commits them in one write.
  * Responses are sent once the write is committed and applied locally. Updates that arrive
  * meanwhile share the next write. */
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/committed_zones.h"

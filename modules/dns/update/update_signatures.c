@@ -2,8 +2,6 @@
  * each. Its key starts with the second in hexadecimal, so records sort by time. */
 #include "modules/dns/update/update_signatures.h"
 
-#include "core/base/memory.h"
-#include "core/base/search.h"
 #include "dns_processor/role/zone_records.h"
 
 #include <endian.h>

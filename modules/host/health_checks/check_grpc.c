@@ -1,8 +1,5 @@
 #include "modules/host/health_checks/check_grpc.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-#include "core/base/words.h"
 #include "modules/host/health_checks/grpc_health.h"
 #include "modules/host/health_checks/nghttp2_library.h"
 

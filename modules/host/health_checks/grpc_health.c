@@ -1,8 +1,5 @@
 #include "modules/host/health_checks/grpc_health.h"
 
-#include "core/base/memory.h"
-#include "core/base/words.h"
-
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,5 @@
 #include "modules/host/health_checks/port_scanner.h"
 
-#include "core/base/memory.h"
 #include "core/io/os/netlink.h"
 #include "core/io/os/socket_diag.h"
 

@@ -1,6 +1,5 @@
 #include "modules/lib/common/connection_probe.h"
 
-#include "core/base/memory.h"
 #include "core/io/disk/key_file.h"
 #include "core/io/os/socket.h"
 

@@ -1,6 +1,5 @@
 #include "modules/lib/common/key_probe.h"
 
-#include "core/base/memory.h"
 #include "core/crypto/peer_seal.h"
 #include "core/io/disk/key_file.h"
 

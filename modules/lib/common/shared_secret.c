@@ -1,8 +1,5 @@
 #include "modules/lib/common/shared_secret.h"
 
-#include "core/base/memory.h"
-#include "core/base/words.h"
-
 #include <hivemind/base.h>
 #include <hivemind/records.h>
 

@@ -1,7 +1,6 @@
 /* Records findings and fixes of the checks, and the reasons why a check was incomplete. */
 #include "modules/lib/diagnosis/doctor.h"
 
-#include "core/base/memory.h"
 #include "core/base/utf8.h"
 #include "core/base/words.h"
 

@@ -1,7 +1,6 @@
 /* Finds the node to examine, reads its configuration, and queries its status. */
 #include "modules/lib/diagnosis/doctor.h"
 
-#include "core/base/memory.h"
 #include "core/cli/framework/machine_daemons.h"
 #include "core/io/os/directory_listing.h"
 #include "core/io/os/text_file.h"

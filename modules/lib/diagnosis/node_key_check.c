@@ -2,7 +2,6 @@
 #include "modules/lib/diagnosis/doctor.h"
 
 #include "core/crypto/node_key.h"
-#include "core/io/disk/key_file.h"
 #include "core/io/os/text_file.h"
 
 #include <errno.h>

@@ -1,6 +1,5 @@
 #include "modules/lib/installed_software/dns_probe.h"
 
-#include "core/base/memory.h"
 #include "core/io/os/socket.h"
 
 #include <hivemind/system.h>

@@ -1,6 +1,5 @@
 #include "modules/lib/installed_software/known_resolvers.h"
 
-#include "core/base/assert.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/io/os/text_file.h"
 #include "core/local_system/port_owner.h"

@@ -1,6 +1,5 @@
 #include "modules/lib/installed_software/nginx_includes.h"
 
-#include "core/base/memory.h"
 #include "modules/lib/nginx_config/config_tree.h"
 
 #include <glob.h>

@@ -1,5 +1,4 @@
 #include "modules/lib/installed_software/nginx_install.h"
-#include "core/base/memory.h"
 #include "core/io/os/text_file.h"
 #include "modules/lib/installed_software/package_manager.h"
 #include "modules/lib/nginx_config/config_tree.h"

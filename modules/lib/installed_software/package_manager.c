@@ -1,6 +1,5 @@
 #include "modules/lib/installed_software/package_manager.h"
 
-#include "core/base/memory.h"
 #include "core/local_system/program.h"
 
 #include <string.h>

@@ -1,19 +1,13 @@
 #include "modules/lib/provisioning/nginx_generator.h"
 
-#include "core/base/hash.h"
-#include "core/base/words.h"
 #include "core/conf/quoting.h"
 #include "core/io/daemon/daemon.h"
 #include "core/io/os/text_file.h"
-#include "core/local_system/generated_file.h"
 #include "core/state/authorization.h"
 #include "modules/lib/nginx_config/config_tree.h"
 #include "modules/lib/nginx_protocol/local_config.h"
 
-#include <hivemind/sites.h>
-
 #include <ctype.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -1,6 +1,5 @@
 #include "modules/lib/provisioning/nginx_listeners.h"
 
-#include "core/base/memory.h"
 #include "core/io/os/text_file.h"
 #include "modules/lib/nginx_config/config_tree.h"
 

@@ -7,7 +7,6 @@
 #include "core/io/disk/key_file.h"
 #include "core/io/os/process.h"
 #include "core/io/os/text_file.h"
-#include "core/node/runtime/data_directory.h"
 #include "modules/lib/nginx_config/node_user.h"
 #include "modules/lib/provisioning/service_readiness.h"
 

@@ -6,7 +6,6 @@
 #include "core/io/os/interface_addresses.h"
 #include "core/io/os/text_file.h"
 #include "core/local_system/generated_file.h"
-#include "core/local_system/program.h"
 #include "core/local_system/systemd.h"
 #include "core/node/control/restore.h"
 #include "modules/lib/provisioning/node_keys.h"

@@ -2,7 +2,6 @@
 
 #include "core/cli/framework/node_paths.h"
 #include "core/io/control_socket/control_socket.h"
-#include "core/io/os/text_file.h"
 #include "core/local_system/systemd.h"
 #include "core/wire/node_conditions.h"
 #include "modules/lib/installed_software/nginx_install.h"

@@ -1,7 +1,5 @@
 #include "modules/setup/key_rotation/rotation_files.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/io/disk/disk.h"
 #include "core/io/disk/key_file.h"
 #include "core/io/os/text_file.h"
@@ -10,7 +8,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>

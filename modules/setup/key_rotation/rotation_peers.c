@@ -1,6 +1,5 @@
 #include "modules/setup/key_rotation/rotation_peers.h"
 
-#include "core/base/memory.h"
 #include "core/cli/framework/cli.h"
 #include "modules/lib/common/key_probe.h"
 

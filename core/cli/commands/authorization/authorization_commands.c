@@ -5,7 +5,6 @@
 #include "core/cli/commands/authorization/name_lists.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/plugin_loading/module_loader.h"
-#include "core/conf/similar_words.h"
 #include "core/conf/value.h"
 #include "core/state/authorization.h"
 #include "core/wire/limits.h"

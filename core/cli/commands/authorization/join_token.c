@@ -1,10 +1,7 @@
 /* `hivemind token`: creates, lists and revokes join tokens. */
 #include "core/cli/commands/authorization/join_token.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/base/utf8.h"
-#include "core/base/words.h"
 #include "core/cli/commands/authorization/name_lists.h"
 #include "core/cli/framework/machine_history.h"
 #include "core/conf/value.h"

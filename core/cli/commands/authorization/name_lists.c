@@ -1,8 +1,5 @@
 #include "core/cli/commands/authorization/name_lists.h"
 
-#include "core/base/memory.h"
-#include "core/base/search.h"
-
 #include <ctype.h>
 #include <string.h>
 

@@ -4,9 +4,7 @@
 #include "core/cli/commands/services/health_wait.h"
 #include "core/cli/commands/services/propagation_output.h"
 #include "core/cli/commands/services/setting_warnings.h"
-#include "core/cli/framework/reviews.h"
 #include "core/conf/quoting.h"
-#include "core/io/os/text_file.h"
 #include "core/local_system/http_probe.h"
 #include "core/service/availability.h"
 #include "core/service/check_tag.h"
@@ -15,7 +13,6 @@
 #include "core/service/site_selection.h"
 #include "core/service/site_settings.h"
 #include "core/service/traffic_split.h"
-#include "core/wire/feature.h"
 #include "core/wire/message.h"
 
 #include <hivemind/dns_requests.h>

@@ -9,7 +9,6 @@
 
 #include <glob.h>
 #include <stdio.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #define UNIT     "hivemind"

@@ -1,6 +1,5 @@
 #include "core/cli/commands/services/propagation_output.h"
 
-#include "core/base/words.h"
 #include "core/local_system/port_owner.h"
 
 #include <stdio.h>

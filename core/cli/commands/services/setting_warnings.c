@@ -7,8 +7,6 @@
 #include "core/wire/setting_review.h"
 #include "core/wire/site_requests.h"
 
-#include <hivemind/system.h>
-
 #include <stdio.h>
 #include <string.h>
 

@@ -1,9 +1,7 @@
 #include "core/cli/framework/plugin_loading/admin_hooks.h"
 
-#include "core/base/assert.h"
 #include "core/base/utf8.h"
 #include "core/base/words.h"
-#include "core/io/os/text_file.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -2,7 +2,6 @@
  * implements the functions of hivemind/command.h, which such commands call. */
 #include "core/cli/framework/plugin_loading/module_commands.h"
 
-#include "core/base/memory.h"
 #include "core/base/secrets.h"
 #include "core/cli/framework/plugin_loading/module_loader.h"
 #include "core/conf/value.h"

@@ -1,7 +1,6 @@
 /* Output of the commands of roles (hivemind/command.h): text, tables and JSON. */
 #include "core/cli/framework/plugin_loading/module_commands.h"
 
-#include "core/base/assert.h"
 #include "core/base/utf8.h"
 
 #include <stdio.h>

@@ -4,7 +4,6 @@
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/outgoing_requests.h"
-#include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
 

@@ -1,9 +1,7 @@
 /* Joining a cluster: which addresses the joining node contacts, and how it handles the
  * responses. */
 #include "core/node/member/joining/joining.h"
-#include "core/node/control/event_log.h"
 
-#include "core/base/words.h"
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/control/cluster_bootstrap.h"
