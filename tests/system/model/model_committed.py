@@ -20,12 +20,6 @@ class Departure(typing.NamedTuple):
         return self.instance.service, self.instance.vhosts
 
 
-def split_by_name(instances):
-    """Returns {(key, names): the instance with only these names} for each single name. An instance without names counts once."""
-    return {(instance.key, names): instance._replace(vhosts=names)
-            for instance in instances for names in [(site,) for site in instance.vhosts] or [()]}
-
-
 @dataclasses.dataclass
 class Committed:
     instances: dict = dataclasses.field(default_factory=dict)  # host: its registrations, while the host is a member
@@ -36,7 +30,9 @@ class Committed:
     lost: dict = dataclasses.field(default_factory=dict)  # service or site: its failed last host, until it is forgotten
     deployed: set = dataclasses.field(default_factory=set)  # the services of declared sites and logins that have had an instance
     undrained: dict = dataclasses.field(default_factory=dict)  # host: those of its registrations that are not drained
-    departures: list = dataclasses.field(default_factory=list, compare=False)  # the latest of each name, oldest first
+    departures: list = dataclasses.field(default_factory=list, compare=False)  # the latest of each name
+    event: int = dataclasses.field(default=0, compare=False)  # counts the changes of hosts
+    failure_events: dict = dataclasses.field(default_factory=dict, compare=False)  # site: the event in which it was last lost
     last_hosts: dict = dataclasses.field(default_factory=dict)  # site: the host that last made it reserved
     last_announcers: dict = dataclasses.field(default_factory=dict, compare=False)  # site: its instances on that host
 
@@ -100,45 +96,26 @@ class Committed:
     def update_host(self, host, instances, undrained):
         """Replaces all registrations of a host, which may be joining."""
         previous = self.instances.get(host)
-        self.instances[host] = instances
+        self.replace_instances(host, instances, undrained, "deregistered")
+        self.inherit_failures(host)
         self.end_failure(host, {instance.service for instance in instances})
-        self.replace_undrained(host, undrained, "deregistered")
         self.release_sites(host, previous)
         self.grant_sites(instances)
         self.update_deployed()
 
-    def replace_undrained(self, host, undrained, absence):
-        """`absence` is the manner in which an instance has gone that is no longer registered."""
-        event = self.departures[-1].event + 1 if self.departures else 0
-        registered, remaining = split_by_name(self.instances.get(host, ())), split_by_name(undrained)
-        gone = [Departure(instance, "drained" if entry in registered else absence, event)
-                for entry, instance in split_by_name(self.undrained.get(host, ())).items() if entry not in remaining]
-        subjects = {departure.subject for departure in gone}
-        self.departures = [departure for departure in self.departures if departure.subject not in subjects] + gone
-        self.drop_ignored_departures()
-        self.undrained[host] = undrained
-
-    def end_failure(self, host, services):
-        """The instances of these services that the host has lost in its failure now count as deregistered."""
-        self.departures = [departure._replace(manner="deregistered")
-                           if (departure.instance.host, departure.manner) == (host, "failed") and departure.instance.service in services
-                           else departure for departure in self.departures]
-        self.drop_ignored_departures()
-
-    def drop_ignored_departures(self):
-        self.departures = [departure for departure in self.departures
-                           if departure.manner != "deregistered" or self.is_declared_for(departure.instance)]
-
     def fail_host(self, host):
-        instances = self.instances.pop(host)
-        self.replace_undrained(host, [], "failed")
+        instances = self.instances[host]
+        culprits = {service: self.failed_before_standby(service) or host for service in SERVICES}
+        self.replace_instances(host, [], [], "failed")
+        del self.instances[host]
         for instance in instances:
             if all(other.service != instance.service for other in self.all_instances()):
-                self.lost[instance.service] = host
+                self.lost[instance.service] = culprits[instance.service]
             for site in self.undeclared(self.claims_of(instance)):
                 if not self.announcers(site):
                     self.reserved[site] = instance.service
                     self.lost[site] = self.last_hosts[site] = host
+                    self.failure_events[site] = self.event
                     self.last_announcers[site] = [one for one in instances if site in self.claims_of(one)]
 
     def remove_host(self, host):
@@ -179,6 +156,70 @@ class Committed:
     def update_deployed(self):
         self.deployed |= {instance.service for instance in self.all_instances()} | self.lost.keys()
         self.deployed &= {service for site in self.declared.values() for service in (site.service, *[LOGIN_SERVICE] * site.has_login)}
+
+    # ---- drains and alerts ----
+
+    def split_by_name(self, instances):
+        """Returns {(key, names): the instance with only these names} for each name that an instance serves, or once without names."""
+        return {(instance.key, names): instance._replace(vhosts=names)
+                for instance in instances for names in ([(site,) for site in self.claims_of(instance)] if instance.vhosts else [()])}
+
+    def drained_instances(self, host):
+        return [instance for instance in self.instances[host] if instance not in self.undrained[host]]
+
+    def services_with_standby(self):
+        return {instance.service for host in self.undrained.keys() & self.instances for instance in self.drained_instances(host)}
+
+    def last_departures(self, service, site=None):
+        """Returns how the last undrained instances of a service, or of a site or its route to the service, have gone."""
+        departures = [departure for departure in self.departures if departure.instance.service == service and not self.is_ignored(departure)
+                      and (not site or self.serves(departure.instance._replace(internal=False), site))]
+        last_event = max((departure.event for departure in departures), default=0)
+        return [departure for departure in departures if departure.event == last_event]
+
+    def list_drain_causes(self):
+        return {(service, site): {departure.manner for departure in self.last_departures(service, site)}
+                for service in SERVICES for site in (None, *self.owners)}
+
+    def failed_before_standby(self, service):
+        """Returns the failed host for which only drained instances stand in, or None."""
+        last = self.last_departures(service)
+        if last and service in self.services_with_standby() and all(departure.manner == "failed" for departure in last):
+            return last[0].instance.host
+        return None
+
+    def is_ignored(self, departure):
+        return departure.manner == "deregistered" and not self.is_declared_for(departure.instance)
+
+    def add_departures(self, departures):
+        subjects = {departure.subject for departure in departures}
+        self.departures = [departure for departure in self.departures if departure.subject not in subjects]
+        self.departures += [departure for departure in departures if not self.is_ignored(departure)]
+
+    def replace_instances(self, host, instances, undrained, absence):
+        """`absence` is the manner in which an instance has gone that is no longer registered."""
+        had_standby, previous = self.services_with_standby(), self.split_by_name(self.undrained.get(host, ()))
+        self.instances[host], self.undrained[host] = instances, undrained
+        has_standby, registered, remaining = self.services_with_standby(), self.split_by_name(instances), self.split_by_name(undrained)
+        self.event += 1
+        self.add_departures([Departure(instance, "drained", self.event)
+                             for entry, instance in previous.items() if entry in registered and entry not in remaining])
+        self.add_departures([Departure(instance, absence if instance.service in has_standby else "deregistered", self.event)
+                             for entry, instance in previous.items() if entry not in registered])
+        self.departures = [departure for departure in self.departures
+                           if departure.instance.service not in had_standby - has_standby or self.is_declared_for(departure.instance)]
+
+    def inherit_failures(self, host):
+        """A drained instance does not end the reported failure of another host."""
+        for instance in self.split_by_name(self.drained_instances(host)).values():
+            lost = next((name for name in (instance.service, *instance.vhosts) if name in self.lost), None)
+            if lost and self.lost[lost] != host:
+                self.add_departures([Departure(instance._replace(host=self.lost[lost]), "failed", self.failure_events.get(lost, self.event))])
+
+    def end_failure(self, host, services):
+        """The instances of these services that the host has lost in its failure now count as deregistered."""
+        self.add_departures([departure._replace(manner="deregistered") for departure in self.departures
+                             if (departure.instance.host, departure.manner) == (host, "failed") and departure.instance.service in services])
 
     # ---- ownership ----
 

@@ -97,7 +97,7 @@ def reason_to_omit_restore(state):
     if any(owners.get(site, instance.service) != instance.service for instance in state.registrations.values() for site in instance.vhosts):
         return "the operator would have to repeat a takeover"
     first, *others = state.restored_states()
-    if any(other != first for other in others):
+    if any(other != first or other.list_drain_causes() != first.list_drain_causes() for other in others):
         return "the result depends on the order in which the hosts return or are removed"
     return None
 

@@ -48,13 +48,10 @@ def cause_of(state, service, site=None):
 
 def problem_cause(state, service, site=None):
     """A drain silences an outage only if it has removed the last undrained instance."""
-    cause, committed = cause_of(state, service, site), state.committed
-    departures = [departure for departure in committed.departures
-                  if departure.instance.service == service and (not site or committed.serves(departure.instance, site))
-                  and (departure.manner != "deregistered" or committed.is_declared_for(departure.instance))]
-    if cause != "drained" or not departures:
+    cause = cause_of(state, service, site)
+    manners = {departure.manner for departure in state.committed.last_departures(service, site)}
+    if cause != "drained" or not manners:
         return cause
-    manners = {departure.manner for departure in departures if departure.event == departures[-1].event}
     return cause if "drained" in manners else "host_failed" if "failed" in manners else "no_instance"
 
 

@@ -225,7 +225,9 @@ TEST(a_stated_opening_only_warns, set_up, tear_down)
 TEST(a_route_must_not_open_by_losing_its_allow, set_up, tear_down)
 {
     add_instance("shop", "", "");
-    ASSERT_CHANGE(SITE("shop", "shop", "private", "routes: [" ADMIN_ROUTE "]"), "");
+    ASSERT_CHANGE(SITE("shop", "shop", "private",
+                       "routes: [{prefix: /admin, service: shop, allow: private}]"),
+                  "");
     ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /admin, service: shop}]"),
                   "side_effect shop/admin, opened shop/");
 }
