@@ -3,6 +3,7 @@
 #include "core/base/memory.h"
 #include "core/service/lost_instance.h"
 #include "core/service/shutdown_tag.h"
+#include "core/service/site_selection.h"
 #include "core/state/change_batch.h"
 #include "core/state/declared_sites.h"
 #include "core/state/departures.h"
@@ -50,12 +51,16 @@ static size_t count_drained(const struct hm_host_config *config, const struct hm
 }
 
 /* An empty `vhost` stands for the absence of virtual hosts. */
-static bool lists_vhost(const struct hm_service *instance, struct hm_bytes vhost)
+static bool serves_vhost(const struct hm_records *records, const struct hm_service *instance,
+                         struct hm_bytes vhost)
 {
     if (vhost.size == 0) {
         return instance->vhosts_count == 0;
     }
-    return HM_FIND(instance->vhosts, instance->vhosts_count, own, hm_bytes_equal(own->name, vhost));
+    const struct hm_instance_scope scope = hm_service_scope(instance, false);
+    const struct hm_destination site = {vhost,
+                                        scope.required ? hm_site_traits_of(records, vhost) : 0};
+    return scope.vhost_count > 0 && hm_instance_serves(&scope, &site);
 }
 
 /* Returns the number of virtual hosts of an instance; the absence of virtual hosts counts as one.
@@ -137,13 +142,17 @@ static void delete_undeclared_records(struct replacement *replacement,
 /* What has become of an undrained instance, with regard to one of its virtual hosts. */
 enum fate { FATE_UNCHANGED, FATE_DRAINED, FATE_GONE };
 
-static enum fate find_fate(const struct hm_host_config *after, const struct hm_service *instance,
+static enum fate find_fate(const struct replacement *replacement, const struct hm_service *instance,
                            struct hm_bytes vhost)
 {
+    const struct hm_records *records = &replacement->state->view.records;
+    if (!serves_vhost(records, instance, vhost)) {
+        return FATE_UNCHANGED;
+    }
     enum fate fate = FATE_GONE;
-    HM_EACH(after->services, after->services_count, successor) {
+    HM_EACH(replacement->after.services, replacement->after.services_count, successor) {
         if (successor->port != instance->port || !is_of_service(successor, &instance->name) ||
-            !lists_vhost(successor, vhost)) {
+            !serves_vhost(records, successor, vhost)) {
             continue;
         }
         if (!successor->draining) {
@@ -165,7 +174,7 @@ static void note_fates(struct replacement *replacement, const struct hm_service 
     }
     for (uint32_t i = 0; i < count_vhosts(instance); i++) {
         const struct hm_bytes vhost = vhost_at(instance, i);
-        if (find_fate(&replacement->after, instance, vhost) == wanted) {
+        if (find_fate(replacement, instance, vhost) == wanted) {
             note_removal(replacement, &instance->name, vhost, make_removal(replacement, kind));
         }
     }
@@ -192,7 +201,7 @@ static void note_loss_without_standby(struct replacement *replacement,
     }
     for (uint32_t i = 0; i < count_vhosts(instance); i++) {
         const struct hm_bytes vhost = vhost_at(instance, i);
-        if (find_fate(&replacement->after, instance, vhost) == FATE_GONE &&
+        if (find_fate(replacement, instance, vhost) == FATE_GONE &&
             !is_loss_recorded(records, service, vhost)) {
             note_removal(replacement, service, vhost,
                          make_removal(replacement, HM_INSTANCE_WITHDRAWN));
