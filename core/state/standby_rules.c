@@ -118,10 +118,12 @@ static void end_failure(const struct hm_records *records, struct hm_range range,
     }
 }
 
-static bool has_records(const struct hm_state *state, const struct hm_name *service)
+/* A standby that is registered later can also inherit the failure that has reserved a name. */
+static bool may_have_loss(const struct hm_state *state, const struct hm_name *service)
 {
-    struct hm_range all = hm_instance_removals_of(&state->view.records, service);
-    return all.first != all.end;
+    struct hm_range removals = hm_instance_removals_of(&state->view.records, service);
+    struct hm_range reserved = hm_records_range(&state->view.records, HM_SCOPE_RESERVED);
+    return removals.first != removals.end || reserved.first != reserved.end;
 }
 
 /* Without a standby, only the records of declared sites and routes are kept. */
@@ -169,7 +171,7 @@ static enum fate find_fate(const struct replacement *replacement, const struct h
 static void note_fates(struct replacement *replacement, const struct hm_service *instance,
                        enum fate wanted, enum hm_instance_removal_kind kind)
 {
-    if (kind == HM_INSTANCE_DRAINED && !has_records(replacement->state, &instance->name)) {
+    if (kind == HM_INSTANCE_DRAINED && !may_have_loss(replacement->state, &instance->name)) {
         return;
     }
     for (uint32_t i = 0; i < count_vhosts(instance); i++) {
@@ -269,7 +271,7 @@ static void note_new_instance(struct replacement *replacement, const struct hm_s
     for (uint32_t i = 0; hm_instance_is_standby(instance) && i < count_vhosts(instance); i++) {
         const struct hm_bytes vhost = vhost_at(instance, i);
         const struct hm_instance_removal failure = find_failure(view, &instance->name, vhost);
-        if (failure.kind == HM_INSTANCE_FAILED &&
+        if (failure.kind == HM_INSTANCE_FAILED && serves_vhost(records, instance, vhost) &&
             !hm_name_equal_nocase(&failure.host, &replacement->host)) {
             note_removal(replacement, &instance->name, vhost, failure);
         }
