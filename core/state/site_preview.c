@@ -54,28 +54,91 @@ static void merge_records(struct hm_site_preview *preview, const struct hm_recor
     append_range(records, old, copied, old->count);
 }
 
-/* Grants the free names of a host whose claims stop waiting, as hm_state_review_claims will. */
-static void grant_waiting_claims(struct hm_site_preview *preview, const struct hm_view *view,
-                                 const struct hm_id *host)
+/* ---- the claims that depend on a wildcard, as hm_state_review_claims will decide them ---- */
+
+/* Evaluates the config of a host against the declarations after the change. */
+static struct hm_waiting_claims find_waiting(const struct hm_site_preview *preview,
+                                             const struct hm_view *view, const struct hm_id *host,
+                                             struct hm_arena *arena)
+{
+    struct hm_view after = *view;
+    after.records = preview->records;
+    return hm_waiting_claims_find(&after, host, arena);
+}
+
+static void note_ended(struct hm_site_preview *preview, struct hm_bytes name)
+{
+    if (!hm_site_is_declared(&preview->records, name)) {
+        hm_records_load(&preview->ended, &(struct hm_record){hm_name_of(HM_SCOPE_VHOSTS), name});
+    }
+}
+
+/* Grants the free names whose claims stop waiting, and notes the granted names whose claims wait.
+ */
+static void review_host(struct hm_site_preview *preview, const struct hm_view *view,
+                        const struct hm_id *host)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_host_state committed;
-    if (!hm_view_host(view, host, &arena, &committed)) {
-        return;
-    }
     const struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(&view->records);
-    const struct hm_waiting_claims claims =
-        hm_waiting_claims_of(&preview->records, committed.config, &arena);
+    const struct hm_waiting_claims claims = find_waiting(preview, view, host, &arena);
     HM_EACH(claims.items, claims.count, listed) {
         const struct hm_claim *claim = &listed->claim;
         const struct hm_name owner = hm_site_owner_of(&view->records, claim->key);
-        bool is_free = !hm_records_of(&view->records, HM_SCOPE_VHOSTS, claim->key) &&
-                       !hm_records_of(&preview->changed, HM_SCOPE_VHOSTS, claim->key) &&
-                       (owner.size == 0 || hm_name_equal(&owner, &claim->owner));
-        if (listed->is_served && is_free && hm_state_allows_vhost(&allowed, claim->key)) {
+        if (owner.size && !hm_name_equal(&owner, &claim->owner)) {
+            continue;
+        }
+        if (hm_records_of(&view->records, HM_SCOPE_VHOSTS, claim->key)) {
+            if (hm_claim_waits(&claims, claim) && !hm_site_is_lost(&view->records, claim->key)) {
+                note_ended(preview, claim->key);
+            }
+        } else if (listed->is_served && hm_state_allows_vhost(&allowed, claim->key) &&
+                   !hm_records_of(&preview->changed, HM_SCOPE_VHOSTS, claim->key)) {
             hm_records_load(&preview->changed,
                             &(struct hm_record){hm_name_of(HM_SCOPE_VHOSTS), claim->key,
                                                 hm_name_bytes(&claim->owner), PRESENT});
+        }
+    }
+}
+
+/* A name does not end while the claim of this host counts. */
+static void keep_claimed_names(struct hm_site_preview *preview, const struct hm_view *view,
+                               const struct hm_host_claims *host)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_name scope = hm_name_of(HM_SCOPE_VHOSTS);
+    const struct hm_waiting_claims claims = find_waiting(preview, view, &host->host, &arena);
+    HM_EACH(host->claims, host->claims_count, claim) {
+        const struct hm_name owner = hm_site_owner_of(&view->records, claim->key);
+        if (hm_name_equal(&owner, &claim->owner) && !hm_claim_waits(&claims, claim)) {
+            (void)hm_records_delete(&preview->ended, &scope, claim->key, 0);
+        }
+    }
+}
+
+static void review_claims(struct hm_site_preview *preview, const struct hm_state *state)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_view *view = &state->view;
+    const struct hm_range configs = hm_records_range(&view->records, HM_SCOPE_HOSTS);
+    for (size_t i = configs.first; i < configs.end; i++) {
+        const struct hm_bytes key = view->records.items[i]->key;
+        struct hm_id host;
+        if (hm_id_parse((const char *)key.data, key.size, &host)) {
+            review_host(preview, view, &host);
+        }
+    }
+    struct hm_host_claims *hosts;
+    uint32_t count;
+    hm_claims_list(&state->claims, &arena, &hosts, &count);
+    for (uint32_t i = 0; i < count && preview->ended.count; i++) {
+        keep_claimed_names(preview, view, &hosts[i]);
+    }
+    HM_EACH(state->recent_failures, state->recent_failures_count, failure) {
+        hm_arena_clear(&arena);
+        const struct hm_waiting_claims lost =
+            hm_waiting_claims_of_failure(view, &preview->records, failure, &arena);
+        HM_EACH(lost.items, lost.count, listed) {
+            note_ended(preview, listed->claim.key);
         }
     }
 }
@@ -91,17 +154,10 @@ bool hm_site_preview_make(struct hm_site_preview *preview, const struct hm_state
         add_change(preview, state, change);
     }
     merge_records(preview, old);
-    if (!hm_site_batch_has_wildcard(&preview->batch)) {
-        return true;
+    if (hm_site_batch_has_wildcard(&preview->batch)) {
+        review_claims(preview, state);
+        merge_records(preview, old);
     }
-    const struct hm_range hosts = hm_records_range(old, HM_SCOPE_HOSTS);
-    for (size_t i = hosts.first; i < hosts.end; i++) {
-        struct hm_id host;
-        if (hm_id_parse((const char *)old->items[i]->key.data, old->items[i]->key.size, &host)) {
-            grant_waiting_claims(preview, &state->view, &host);
-        }
-    }
-    merge_records(preview, old);
     return true;
 }
 
@@ -109,5 +165,6 @@ void hm_site_preview_fini(struct hm_site_preview *preview)
 {
     hm_free(preview->records.items);
     hm_records_fini(&preview->changed);
+    hm_records_fini(&preview->ended);
     hm_site_batch_fini(&preview->batch);
 }

@@ -11,6 +11,9 @@ struct hm_site_preview {
      * valid until the state changes. */
     struct hm_records records;
     struct hm_records changed; /* owns the other records */
+    /* The undeclared names that end, because their claims begin to wait. Their grants remain in
+     * `records`, so that the names still have rules to report. The scope is HM_SCOPE_VHOSTS. */
+    struct hm_records ended;
 };
 
 /* Fills a zeroed preview from an untrusted request. Returns false if the state machine would refuse

@@ -583,20 +583,13 @@ static void review_failed_host(struct hm_state *state, const struct hm_recent_fa
                                struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_failed_host host;
-    if (!hm_shares_read_recent_failure(failure, &arena, &host)) {
-        return;
-    }
-    const struct hm_waiting_claims waiting =
-        hm_waiting_claims_of(&state->view.records, host.state.config, &arena);
-    HM_EACH(waiting.items, waiting.count, listed) {
-        const struct hm_claim *claim = &listed->claim;
-        struct hm_vacant_vhost reserved;
-        if (hm_claim_waits(&waiting, claim) && is_granted(state, claim) &&
-            hm_view_reserved(&state->view, claim->key, &reserved) &&
-            hm_id_equal(&reserved.host, &failure->id)) {
-            hm_state_emit_record(state, HM_SCOPE_RESERVED, claim->key, NULL, out);
-            hm_state_free_vhost(state, claim->key, out);
+    const struct hm_records *records = &state->view.records;
+    const struct hm_waiting_claims lost =
+        hm_waiting_claims_of_failure(&state->view, records, failure, &arena);
+    HM_EACH(lost.items, lost.count, listed) {
+        if (hm_site_is_lost(records, listed->claim.key)) {
+            hm_state_emit_record(state, HM_SCOPE_RESERVED, listed->claim.key, NULL, out);
+            hm_state_free_vhost(state, listed->claim.key, out);
         }
     }
 }

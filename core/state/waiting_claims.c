@@ -32,8 +32,8 @@ static unsigned required_by(const struct hm_service *instance)
                                   : 0;
 }
 
-struct hm_waiting_claims hm_waiting_claims_of(const struct hm_records *records,
-                                              struct hm_bytes encoded, struct hm_arena *arena)
+static struct hm_waiting_claims evaluate_config(const struct hm_records *records,
+                                                struct hm_bytes encoded, struct hm_arena *arena)
 {
     struct hm_waiting_claims waiting = {0};
     struct hm_host_config config;
@@ -66,7 +66,32 @@ struct hm_waiting_claims hm_waiting_claims_find(const struct hm_view *view,
     if (!hm_view_host(view, host, arena, &committed)) {
         return (struct hm_waiting_claims){0};
     }
-    return hm_waiting_claims_of(&view->records, committed.config, arena);
+    return evaluate_config(&view->records, committed.config, arena);
+}
+
+struct hm_waiting_claims hm_waiting_claims_of_failure(const struct hm_view *view,
+                                                      const struct hm_records *records,
+                                                      const struct hm_recent_failure *failure,
+                                                      struct hm_arena *arena)
+{
+    struct hm_failed_host host;
+    if (!hm_shares_read_recent_failure(failure, arena, &host)) {
+        return (struct hm_waiting_claims){0};
+    }
+    const struct hm_waiting_claims all = evaluate_config(records, host.state.config, arena);
+    struct hm_waiting_claims lost = {all.config,
+                                     hm_arena_alloc(arena, all.count, sizeof *all.items)};
+    HM_EACH(all.items, all.count, listed) {
+        const struct hm_claim *claim = &listed->claim;
+        struct hm_vacant_vhost reserved;
+        if (hm_claim_waits(&all, claim) && hm_site_is_lost(&view->records, claim->key) &&
+            hm_view_reserved(view, claim->key, &reserved) &&
+            hm_id_equal(&reserved.host, &failure->id) &&
+            hm_name_equal(&reserved.service, &claim->owner)) {
+            lost.items[lost.count++] = *listed;
+        }
+    }
+    return lost;
 }
 
 static const char *describe_requirement(unsigned required)

@@ -19,12 +19,15 @@ struct hm_waiting_claims {
     size_t count;
 };
 
-/* Evaluates an encoded host config against the declarations in `records`. */
-struct hm_waiting_claims hm_waiting_claims_of(const struct hm_records *records,
-                                              struct hm_bytes encoded, struct hm_arena *arena);
 /* Evaluates the committed config of a host against the current declarations. */
 struct hm_waiting_claims hm_waiting_claims_find(const struct hm_view *view,
                                                 const struct hm_id *host, struct hm_arena *arena);
+/* Returns only the names that a failed host has left granted, and that its instances may not serve
+ * under the declarations in `records`. A name can occur more than once. */
+struct hm_waiting_claims hm_waiting_claims_of_failure(const struct hm_view *view,
+                                                      const struct hm_records *records,
+                                                      const struct hm_recent_failure *failure,
+                                                      struct hm_arena *arena);
 /* Returns true if instances of the claim's service list the name, but none may serve it. */
 bool hm_claim_waits(const struct hm_waiting_claims *waiting, const struct hm_claim *claim);
 /* Returns true if an instance of the claim's service lists the name, but may not serve it, even if

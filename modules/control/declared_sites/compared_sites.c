@@ -82,6 +82,7 @@ struct hm_compared_name *hm_compared_sites_name(struct hm_compared_sites *sites,
     struct hm_compared_name *loaded = entry->value = hm_arena_alloc(arena, 1, sizeof *loaded);
     const struct hm_record *record = hm_records_of(sites->records[HM_BEFORE], HM_SCOPE_SITES, name);
     loaded->name = entry->key;
+    loaded->has_ended = hm_records_of(sites->ended, HM_SCOPE_VHOSTS, name) != NULL;
     loaded->rules[HM_BEFORE] = load_rules(sites, HM_BEFORE, loaded->name);
     if (record && record == hm_records_of(sites->records[HM_AFTER], HM_SCOPE_SITES, name)) {
         loaded->rules[HM_AFTER] = loaded->rules[HM_BEFORE];
@@ -321,7 +322,7 @@ bool hm_instance_group_serves(const struct hm_instance_group *group,
                               const struct hm_compared_name *name, enum hm_compared_side side)
 {
     const struct hm_name_rules *rules = name->rules[side];
-    if (!rules || rules->target.size) {
+    if (!rules || rules->target.size || (side == HM_AFTER && name->has_ended)) {
         return false;
     }
     const struct hm_destination destination = hm_name_rules_destination(rules, &service->name);

@@ -29,6 +29,7 @@ struct hm_compared_name {
     struct hm_bytes name;
     const struct hm_name_rules *rules[HM_SIDES]; /* NULL: the name does not exist */
     bool has_new_rules;
+    bool has_ended; /* see hm_site_preview.ended; no instance serves the name afterward */
     /* Only for a subject, which is a name whose rules or instances can change. The counts are for
      * the site's own service, and then for each route. */
     size_t *instance_counts[HM_SIDES];
@@ -63,14 +64,15 @@ struct hm_compared_service {
 
 struct hm_compared_sites {
     const struct hm_records *records[HM_SIDES];
-    struct hm_text_map names;    /* of struct hm_compared_name */
-    struct hm_text_map services; /* of struct hm_compared_service */
+    const struct hm_records *ended; /* see hm_site_preview */
+    struct hm_text_map names;       /* of struct hm_compared_name */
+    struct hm_text_map services;    /* of struct hm_compared_service */
     struct hm_site_effects *effects;
     size_t work;
 };
 
-/* Finds the subjects and their services, and counts their instances. Only `records` and `effects`
- * of `sites` may be set. The arena of the effects owns the names, rules and services. */
+/* Finds the subjects and their services, and counts their instances. Only `records`, `ended` and
+ * `effects` of `sites` may be set. The arena of the effects owns the names, rules and services. */
 void hm_compared_sites_load(struct hm_compared_sites *sites, const struct hm_site_batch *batch,
                             const struct hm_instance_source *instances);
 void hm_compared_sites_fini(struct hm_compared_sites *sites);

@@ -97,6 +97,9 @@ static void check_instances(struct hm_compared_sites *sites, const struct hm_com
     if (effect) {
         effect->after = after;
         explain_vacancy(sites, effect);
+        if (name->has_ended) {
+            effect->vacancy = HM_SITE_VACANCY_INTERNAL;
+        }
     }
 }
 
@@ -253,7 +256,8 @@ void hm_sites_compare(const struct hm_records *before, const struct hm_site_prev
 {
     HM_LOCAL(hm_compared_sites, sites);
     HM_LOCAL(hm_text_map, opened);
-    sites = (struct hm_compared_sites){.records = {before, &after->records}, .effects = out};
+    sites = (struct hm_compared_sites){
+        .records = {before, &after->records}, .ended = &after->ended, .effects = out};
     hm_compared_sites_load(&sites, &after->batch, instances);
     const size_t subject_count = sites.names.count; /* only the subjects are loaded so far */
     for (size_t i = 0; i < subject_count && !hm_compared_sites_is_exhausted(&sites); i++) {

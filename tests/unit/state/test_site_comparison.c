@@ -359,6 +359,29 @@ TEST(a_wildcard_with_an_allowlist_activates_a_waiting_preview, set_up, tear_down
     assert_message("a.dev.example/: absent => shop / (1 instance, allow private)");
 }
 
+TEST(a_name_that_ends_with_its_claim_is_lost_despite_other_instances, set_up, tear_down)
+{
+    allow_wildcard();
+    add_instance("previews", "", "");
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(SITE("*.dev", "previews", "private", ""), "");
+    add_instance("shop", "a.dev.example", HM_INTERNAL_TAG);
+    ASSERT_CHANGE(SITE("*.dev", "previews", "any", ""),
+                  "outage a.dev/, opened *.dev/, opened a.dev/");
+    assert_message("the instances of shop have --internal");
+
+    (void)change(SITE("*.dev", "previews", "private", ""), NULL);
+    assert_true(announce(&cluster.world, SECOND, "shop", "a.dev.example", ""));
+    ASSERT_CHANGE(SITE("*.dev", "previews", "any", ""), "opened *.dev/, opened a.dev/");
+
+    (void)change(SITE("*.dev", "previews", "private", ""), NULL);
+    assert_true(announce(&cluster.world, SECOND, "shop", "", ""));
+    fail_host(&cluster.world, FIRST);
+    cluster.instance_count--;
+    ASSERT_CHANGE(SITE("*.dev", "previews", "any", ""),
+                  "outage a.dev/, opened *.dev/, opened a.dev/");
+}
+
 TEST(previews_follow_their_wildcard, set_up, tear_down)
 {
     allow_wildcard();
