@@ -433,8 +433,8 @@ static void add_retained_claims(struct hm_state *state, const struct hm_claims_c
 }
 
 /* The virtual hosts of a failed host are reserved. When the host returns, this adds to
- * `change->old` the reservations that its services no longer claim, so that they are released
- * instead of staying in DNS and nginx for the rest of the day. */
+ * `change->old` the reservations that its services no longer claim, so that they leave DNS and
+ * nginx. They stay reserved, because their instances may start later. */
 static void add_reserved_claims(const struct hm_state *state, struct hm_claims_change *change,
                                 const struct hm_host_claims *active)
 {

@@ -236,7 +236,7 @@ class Committed:
             records.pop(site, None)
 
     def release_sites(self, host, previous):
-        """A site that has lost its instance stays reserved. A site that a running or returning service has dropped is free."""
+        """A site that has lost its instance stays reserved. A site that a running service has dropped is free."""
         keys = {instance.key for instance in self.instances[host]}
         services = {instance.service for instance in self.instances[host]}
         for site, service in list(self.owners.items()):
@@ -244,7 +244,8 @@ class Committed:
                 continue
             if previous is None:
                 if self.last_hosts.get(site) == host and service in services:
-                    self.release(site)
+                    del self.owners[site]
+                    self.lost.pop(site, None)
             elif any(site in self.claims_of(instance) for instance in previous):
                 del self.owners[site]
                 if any(instance.service == service and instance.key not in keys for instance in previous):
