@@ -133,12 +133,15 @@ bool hm_consul_has_parameter(const struct hm_http_call *call, const char *name)
     return text && (!*text || !strchr("fF0", *text));
 }
 
+static const struct hm_conf_node *find_first_tag(const struct hm_http_call *call)
+{
+    return hm_conf_row(&call->route->parameters, "tag") ? hm_conf_first(call->values, "tag") : NULL;
+}
+
 static bool has_tags(const struct hm_http_call *call, const struct hm_instance_view *instance)
 {
     bool all = true;
-    bool may = hm_conf_row(&call->route->parameters, "tag");
-    for (const struct hm_conf_node *tag = may ? hm_conf_first(call->values, "tag") : NULL;
-         tag && all; tag = tag->next) {
+    for (const struct hm_conf_node *tag = find_first_tag(call); tag && all; tag = tag->next) {
         char has[HM_TAG_BYTES_MAX + 1];
         all = false;
         for (uint32_t at = 0;
@@ -192,6 +195,11 @@ static void get_instances(struct hm_http_call *call, const struct hm_message *re
     struct hm_instances_page_query filter =
         hm_http_listing_filter(call, hm_consul_argument(call, "service"));
     filter.host = hm_name_of(node ? node : "");
+    /* Whether a marked instance passes depends on the other instances with the tag. */
+    const struct hm_conf_node *tag = find_first_tag(call);
+    if (tag && strlen(tag->text) <= HM_NAME_MAX) {
+        filter.tag = hm_name_of(tag->text);
+    }
     bool wants_outputs =
         !strstr(call->route->path, "/catalog/") && !hm_consul_has_parameter(call, "passing");
     struct hm_message outcome;

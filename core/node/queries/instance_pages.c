@@ -30,6 +30,7 @@ struct page_builder {
     struct hm_bytes implied[IMPLIED_SITES_MAX]; /* see find_implied_sites */
     size_t implied_count;
     bool needs_last_resort; /* of an instance without virtual hosts, for a site or a route */
+    bool has_healthy;       /* among the served instances with the selected tag */
     struct hm_bytes split_record;
     struct hm_site_settings settings; /* in effect for the current service */
     struct hm_split split;
@@ -268,6 +269,13 @@ static bool needs_last_resort(const struct page_builder *builder, const struct h
 
 /* ---- the instances of one service ---- */
 
+static bool has_selected_tag(const struct page_builder *builder, const struct hm_service *service)
+{
+    const struct hm_name *selected = &builder->selection->tag;
+    return selected->size == 0 || HM_FIND(service->tags, service->tags_count, tag,
+                                          hm_name_equal_nocase(&tag->name, selected));
+}
+
 /* Collects what the description of one instance needs to know about the others. */
 static void survey_instance(void *context, const struct hm_catalog_instance *instance)
 {
@@ -277,16 +285,17 @@ static void survey_instance(void *context, const struct hm_catalog_instance *ins
         builder->last_surveyed = instance->service;
         builder->page->work += instance->service->tags_count + instance->service->vhosts_count;
         hm_site_settings_merge_service(&builder->settings, &builder->split, instance->service);
+        builder->has_healthy |=
+            instance->served && instance->healthy && has_selected_tag(builder, instance->service);
     }
 }
 
-/* An unresponsive instance keeps passing while its service has nothing better, because clients of
+/* An unresponsive instance keeps passing while the selection has nothing better, because clients of
  * the Consul API use only passing instances. */
 static bool is_passing(const struct page_builder *builder,
                        const struct hm_catalog_instance *instance)
 {
-    bool is_needed =
-        instance->unresponsive && hm_instance_set_is_unresponsive(&builder->availability->all);
+    bool is_needed = instance->unresponsive && !builder->has_healthy;
     return instance->served && (instance->healthy || is_needed);
 }
 
@@ -308,8 +317,7 @@ static bool is_selected(const struct page_builder *builder,
     if (builder->is_resumed && is_host_before(instance->host, &selection->from)) {
         return false;
     }
-    return selection->tag.size == 0 || HM_FIND(service->tags, service->tags_count, tag,
-                                               hm_name_equal_nocase(&tag->name, &selection->tag));
+    return has_selected_tag(builder, service);
 }
 
 static bool is_page_full(const struct page_builder *builder)
@@ -401,6 +409,7 @@ static void list_service(struct page_builder *builder, const struct hm_name *nam
     }
     builder->is_resumed = hm_name_equal_nocase(name, &builder->selection->from.service);
     builder->last_host = NULL;
+    builder->has_healthy = false;
     builder->split_record = hm_service_split(builder->node->view, name, &builder->split);
     builder->availability = hm_catalog_availability(catalog, offer);
     builder->lost_sites = hm_catalog_lost_sites(catalog, name);

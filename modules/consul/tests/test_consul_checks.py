@@ -1,11 +1,12 @@
 """Tests the protocols and targets of the checks of the Consul-compatible API."""
 
+import signal
 import subprocess
 
 import pytest
 
 import grpc_peers
-from cluster import Cluster, until
+from cluster import Cluster, free_ports, until
 from consul_node import start
 
 
@@ -54,3 +55,18 @@ def test_a_name_in_the_hosts_file_counts_as_local(tmp_path):
         for name, status in ("App.example.org.", 200), ("old.example.org", 501), ("other.example.org", 501):
             service = {"Name": "shop", "Port": 8080, "Address": name, "Check": {"TCP": f"{name}:8080", "Interval": "2s"}}
             assert api.send("PUT", "/v1/agent/service/register", service)[0] == status, name
+
+
+def test_a_stalled_instance_passes_if_no_other_instance_has_the_requested_tag():
+    with Cluster() as cluster:
+        node, api = start(cluster, text="services: [{name: db, port: 82, tags: [replica, v1]}]\n")
+        stalled = cluster.add("h1", free_ports(1)[0], "host",
+                              f"join: ['127.0.0.1:{node.port}']\nservices: [{{name: db, port: 81, tags: [primary, v1]}}]\n").start()
+
+        def passing(tag):
+            return {one["Service"]["Port"] for one in api.get(f"/v1/health/service/db?passing&tag={tag}")}
+
+        until("both instances pass", lambda: passing("v1") == {81, 82})
+        assert passing("x" * 64) == set()
+        stalled.signal(signal.SIGSTOP)
+        until("the host is marked, and not yet removed", lambda: passing("v1") == {82} and passing("primary") == {81})
