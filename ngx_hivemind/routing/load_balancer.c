@@ -116,7 +116,8 @@ static bool is_tried(const struct choice *choice, const struct hm_addr *addr)
 /* Returns true if a failing endpoint is not even a last resort. A requested tag does not override
  * health checks while the service has a passing endpoint. An endpoint whose check reports an error
  * is worse than a stalling endpoint. */
-static bool is_failure_final(const struct choice *choice, const struct hm_table_endpoint *endpoint)
+__attribute__((cold)) static bool is_failure_final(const struct choice *choice,
+                                                   const struct hm_table_endpoint *endpoint)
 {
     return (choice->target->tag && choice->service.counts[HM_TABLE_PASSING]) ||
            (choice->has_stalling && !endpoint->is_timed_out);
