@@ -309,7 +309,7 @@ uint64_t hm_module_previous_boot(const struct hm_module_ctx *ctx)
 
 void hm_module_wake(struct hm_module_ctx *ctx, hm_ms at)
 {
-    ctx->wake_at = at;
+    ctx->wake_at = ctx->module->tick ? at : HM_NEVER;
 }
 
 bool hm_module_log_is_enabled(const struct hm_module_ctx *ctx, enum hm_log_level level)

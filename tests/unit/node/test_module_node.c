@@ -135,6 +135,7 @@ static enum hm_status start_guest(struct hm_module_ctx *ctx, struct hm_buf *erro
 {
     (void)error;
     guest.ctx = ctx;
+    hm_module_wake(ctx, 0); /* has no effect, because the module has no `tick` hook */
     if (guest.writes_at_start) {
         write_as_guest(hm_module_now(ctx) + 4000);
     }
