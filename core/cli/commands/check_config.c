@@ -250,9 +250,9 @@ static void print_restart(const char *path)
     fputc('\n', stderr);
 }
 
-/* Prints the changes that require a restart, and returns true if there are any. Falls back to
- * querying all local nodes, because the file may have changed the node's name. */
-static bool print_restarts(const char *file, const struct hm_settings *settings)
+/* Prints the changes that require a restart, and returns the exit code. Falls back to querying all
+ * local nodes, because the file may have changed the node's name. */
+static int print_restarts(const char *file, const struct hm_settings *settings, bool is_reload)
 {
     HM_AUTO(globfree) glob_t found = hm_control_list();
     HM_AUTO(hm_node_paths_fini) struct hm_node_location location = {0};
@@ -266,16 +266,18 @@ static bool print_restarts(const char *file, const struct hm_settings *settings)
         hm_buf_clear(&keys);
         status = hm_query_restarts(found.gl_pathv[i], path, &keys);
     }
-    bool needs_restart = keys.size > 0 && (status == HM_OK || status == HM_BAD_CONFIG);
     if (status == HM_BAD_CONFIG) {
         hm_print_error("the node cannot load the file and keeps its previous configuration: %s",
                        hm_buf_text(&keys));
-    } else if (needs_restart) {
+        return EXIT_FAILED;
+    }
+    bool needs_restart = status == HM_OK && keys.size > 0;
+    if (needs_restart) {
         fprintf(stderr, "%s: these changes " HM_PHRASE_NEEDS_RESTART " of the node: %s", file,
                 hm_buf_text(&keys));
         print_restart(path);
     }
-    return needs_restart;
+    return needs_restart && is_reload ? EXIT_FAILED : EXIT_OK;
 }
 
 /* ---- the command ---- */
@@ -312,7 +314,7 @@ static int compare_with_node(const char *file, const struct hm_settings *setting
         hm_print_error("cannot reload the node with process ID %d: %s", reload, strerror(errno));
         return EXIT_FAILED;
     }
-    return print_restarts(file, settings) && reload ? EXIT_FAILED : EXIT_OK;
+    return print_restarts(file, settings, reload != 0);
 }
 
 /* Puts the first error into the unit's status, which is all that systemd shows of a failed

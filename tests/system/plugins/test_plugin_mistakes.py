@@ -120,6 +120,7 @@ def test_check_config_prints_why_the_running_node_rejects_the_file():
         until("the node is healthy", node.is_healthy)
         node.file.write_text(node.text.replace("control, host", "control, mine"))
         done = hivemind("check-config", node.file, env={"HIVEMIND_MODULES": str(cluster.dir / "modules")})
+        assert done.returncode == 1, done
         assert "unknown role 'mine'" in done.stderr and done.stderr.endswith("[DIRECTORY]`\n"), done
 
 

@@ -29,6 +29,10 @@ def test_a_role_with_which_the_node_does_not_start_is_not_added():
         installed.install(one)
         one.put(build_guard(cluster.dir) / "guard.so", "/opt/hm/guard.so")
         one.run("hivemind init")
-        done = one.run("HIVEMIND_MODULES=/opt/hm hivemind role add guard", check=False, timeout=120)
-        assert done.returncode == 1 and "unknown role 'guard'" in done.stderr and "were restored" in done.stderr, done
+        add_role = "HIVEMIND_MODULES=/opt/hm hivemind role add guard"
+        done = one.run(add_role, check=False)
+        assert done.returncode == 1 and "unknown role 'guard'" in done.stderr and "nothing was changed" in done.stderr, done
+        # A stopped node cannot check the file in advance.
+        done = one.run(f"systemctl stop hivemind; {add_role}", check=False, timeout=120)
+        assert done.returncode == 1 and "were restored" in done.stderr, done
         assert "guard" not in one.run("hivemind status && hivemind check-config && hivemind role list").stdout
