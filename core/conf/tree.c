@@ -35,18 +35,22 @@ static void assert_about_key(bool holds, const char *name, const char *claim)
     }
 }
 
-static const struct hm_conf_key *require_row(const struct hm_conf_node *map, const char *name)
+/* Returns the row of a key, and sets `node` to its value or to NULL. */
+static const struct hm_conf_key *require_row(const struct hm_conf_node *map, const char *name,
+                                             const struct hm_conf_node **node)
 {
     HM_ASSERT(map && map->schema);
-    const struct hm_conf_key *row = hm_conf_row(map->schema, name);
+    *node = hm_conf_child(map, name);
+    const struct hm_conf_key *row = *node ? (*node)->key : hm_conf_row(map->schema, name);
     assert_about_key(row != NULL, name, "must be in the module's schema");
     return row;
 }
 
 const struct hm_conf_node *hm_conf_get(const struct hm_conf_node *map, const char *name)
 {
-    require_row(map, name);
-    return hm_conf_child(map, name);
+    const struct hm_conf_node *node;
+    require_row(map, name, &node);
+    return node;
 }
 
 bool hm_conf_is_set(const struct hm_conf_node *map, const char *name)
@@ -58,10 +62,11 @@ bool hm_conf_is_set(const struct hm_conf_node *map, const char *name)
 static const struct hm_conf_node *value_of(const struct hm_conf_node *map, const char *name,
                                            unsigned types)
 {
-    const struct hm_conf_key *row = require_row(map, name);
+    const struct hm_conf_node *node;
+    const struct hm_conf_key *row = require_row(map, name, &node);
     assert_about_key(row->shape == HM_CONF_ONE && (types & (1u << row->type)), name,
                      "must be a single value with the type of the accessor");
-    return hm_conf_child(map, name);
+    return node;
 }
 
 bool hm_conf_flag(const struct hm_conf_node *map, const char *name)

@@ -27,11 +27,12 @@ struct hm_site_options hm_site_options_read(const struct hm_conf_node *map, stru
 {
     const struct hm_conf_node *login = hm_conf_get(map, "login");
     const struct hm_conf_node *headers = hm_conf_get(map, "response_headers");
+    const struct hm_conf_node *body_size = hm_conf_get(map, "max_body_size");
     struct hm_site_options options = {
-        .states_login = hm_conf_is_set(map, "login"),
+        .states_login = login && login->origin.line > 0,
         .headers = hm_arena_alloc(arena, headers->count, sizeof *options.headers),
-        .states_body_size = hm_conf_is_set(map, "max_body_size"),
-        .body_bytes_max = (uint64_t)hm_conf_integer(map, "max_body_size"),
+        .states_body_size = body_size != NULL,
+        .body_bytes_max = body_size ? (uint64_t)body_size->integer : 0,
         .timeout_ms = (uint32_t)hm_conf_duration(map, "timeout"),
     };
     if (login && login->schema) {
