@@ -253,14 +253,42 @@ void hm_site_declaration_sort(struct hm_site_declaration *site)
     HM_SORT(site->routes, site->routes_count, compare_routes);
 }
 
+static bool are_options_equal(const struct hm_site_options *a, const struct hm_site_options *b)
+{
+    if (a->states_login != b->states_login || !hm_site_login_equal(&a->login, &b->login) ||
+        !hm_bytes_equal(a->login.sign_in, b->login.sign_in)) {
+        return false;
+    }
+    if (a->states_body_size != b->states_body_size || a->body_bytes_max != b->body_bytes_max ||
+        a->timeout_ms != b->timeout_ms || a->headers_count != b->headers_count) {
+        return false;
+    }
+    return !HM_FIND(a->headers, a->headers_count, header,
+                    !hm_bytes_equal(header->name, b->headers[header - a->headers].name) ||
+                        !hm_bytes_equal(header->value, b->headers[header - a->headers].value));
+}
+
+static bool are_routes_equal(const struct hm_declared_route *a, const struct hm_declared_route *b)
+{
+    bool has_same_target = hm_name_equal(&a->service, &b->service) && a->strip == b->strip &&
+                           hm_bytes_equal(a->redirect, b->redirect);
+    bool has_same_allow = a->omits_allow == b->omits_allow && hm_bytes_equal(a->allow, b->allow);
+    return hm_bytes_equal(a->prefix, b->prefix) && has_same_target && has_same_allow &&
+           are_options_equal(&a->options, &b->options);
+}
+
 bool hm_site_declaration_equal(const struct hm_site_declaration *a,
                                const struct hm_site_declaration *b)
 {
-    HM_LOCAL(hm_buf, first);
-    HM_LOCAL(hm_buf, second);
-    hm_declared_name_encode(&(struct hm_declared_name){.site = *a}, &first);
-    hm_declared_name_encode(&(struct hm_declared_name){.site = *b}, &second);
-    return hm_bytes_equal(hm_buf_view(&first), hm_buf_view(&second));
+    if (!hm_bytes_equal(a->name, b->name) || !hm_name_equal(&a->service, &b->service) ||
+        !hm_bytes_equal(a->allow, b->allow) || !are_options_equal(&a->options, &b->options)) {
+        return false;
+    }
+    return a->redirects_count == b->redirects_count && a->routes_count == b->routes_count &&
+           !HM_FIND(a->redirects, a->redirects_count, redirect,
+                    !hm_bytes_equal(redirect->name, b->redirects[redirect - a->redirects].name)) &&
+           !HM_FIND(a->routes, a->routes_count, route,
+                    !are_routes_equal(route, &b->routes[route - a->routes]));
 }
 
 void hm_site_allow_restrict(struct hm_buf *allow, struct hm_bytes other)

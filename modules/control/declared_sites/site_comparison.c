@@ -142,11 +142,14 @@ static bool has_same_backend(const struct hm_site_location *a, const struct hm_s
 static void compare_path(struct hm_compared_sites *sites, const struct hm_compared_name *name,
                          struct hm_bytes path, struct hm_text_map *opened)
 {
+    if (!name->rules[HM_BEFORE] || !name->rules[HM_AFTER]) {
+        (void)hm_compared_sites_report(sites, HM_SITE_EFFECT_CHANGED, name, path);
+        return;
+    }
     const struct hm_site_location before = hm_compared_sites_locate(sites, name, HM_BEFORE, path);
     const struct hm_site_location after = hm_compared_sites_locate(sites, name, HM_AFTER, path);
-    bool exists = before.rules && after.rules;
-    bool opens = exists && !hm_compared_sites_includes(sites, &before, &after);
-    if (!exists || opens || !has_same_backend(&before, &after) ||
+    bool opens = !hm_compared_sites_includes(sites, &before, &after);
+    if (opens || !has_same_backend(&before, &after) ||
         !hm_compared_sites_includes(sites, &after, &before)) {
         (void)hm_compared_sites_report(sites, HM_SITE_EFFECT_CHANGED, name, path);
     }

@@ -592,6 +592,50 @@ TEST(an_invalid_option_is_reported_with_its_line)
     }
 }
 
+/* `site apply` skips a site that equals its stored declaration. */
+TEST(every_key_distinguishes_two_declarations)
+{
+    static const char *const keys[] = {
+        "",
+        "redirects: [a.example]",
+        "redirects: [b.example]",
+        "login: none",
+        LOGIN,
+        "login: {service: other, path: /check}",
+        "login: {service: sso, path: /other}",
+        "login: {service: sso, path: /check, sign_in: /in}",
+        "response_headers: {A: b}",
+        "response_headers: {A: c}",
+        "response_headers: {B: b}",
+        "max_body_size: 0",
+        "max_body_size: 1",
+        "timeout: 5s",
+        "routes: [{prefix: /a, service: a}]",
+        "routes: [{prefix: /b, service: a}]",
+        "routes: [{prefix: /a, service: b}]",
+        "routes: [{prefix: /a, service: a, strip: true}]",
+        "routes: [{prefix: /a, service: a, allow: none}]",
+        "routes: [{prefix: /a, service: a, allow: any}]",
+        "routes: [{prefix: /a, service: a, timeout: 5s}]",
+        "routes: [{prefix: /a, redirect: /b}]",
+        "routes: [{prefix: /a, redirect: /c}]",
+    };
+    struct hm_site_file files[HM_COUNT(keys)] = {0};
+    for (size_t i = 0; i < HM_COUNT(keys); i++) {
+        HM_LOCAL(hm_buf, text);
+        HM_LOCAL(hm_conf_errors, errors);
+        hm_buf_printf(&text, "sites: [" SHOP_WITH("%s") "]", keys[i]);
+        assert_true(hm_site_file_parse(&files[i], "sites.yaml", hm_buf_view(&text), &errors));
+        for (size_t other = 0; other <= i; other++) {
+            assert_int_equal(hm_site_declaration_equal(files[i].sites, files[other].sites),
+                             i == other);
+        }
+    }
+    HM_EACH(files, HM_COUNT(files), file) {
+        hm_site_file_fini(file);
+    }
+}
+
 /* ---- anchors ---- */
 
 TEST(sites_share_values_through_anchors)
