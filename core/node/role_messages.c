@@ -6,8 +6,11 @@
 #include "core/node/request_table.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"
+#include "core/node/runtime/trusted_nodes.h"
 #include "core/wire/role_request.h"
 #include "core/wire/secret_requests.h"
+
+#include <hivemind/pending_requests.h>
 
 #define WAIT_MS 5000u
 
