@@ -5,7 +5,6 @@
  * failed, so neither hook returns an error here. Configuration errors are reported during parsing:
  * `nginx -t` fails, and a reload keeps the old cycle. Other errors are logged, and nginx runs
  * without the affected feature. */
-#include "core/base/memory.h"
 #include "core/io/os/process.h"
 #include "modules/lib/nginx_config/node_user.h"
 #include "ngx_hivemind/ngx_hivemind.h"

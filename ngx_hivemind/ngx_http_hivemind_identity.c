@@ -1,6 +1,5 @@
 #include "ngx_hivemind/ngx_http_hivemind_identity.h"
 
-#include "core/base/memory.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 
 /* Marks the cleanup entry with the client's headers. Unlike the context of a module, such an entry

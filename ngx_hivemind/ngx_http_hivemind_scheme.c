@@ -1,7 +1,5 @@
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 
-#include "core/base/memory.h"
-#include "core/base/words.h"
 #include "ngx_hivemind/ngx_http_hivemind_identity.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 

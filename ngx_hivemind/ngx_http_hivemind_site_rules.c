@@ -1,5 +1,4 @@
 /* Applies the rules of sites (site_rules.h) to requests. */
-#include "core/base/words.h"
 #include "core/io/os/default_gateways.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_cache.h"

@@ -2,11 +2,9 @@
 #include "core/base/renamed_names.h"
 #include "ngx_hivemind/https/certificate.h"
 #include "ngx_hivemind/ngx_hivemind.h"
-#include "ngx_hivemind/ngx_http_hivemind_certificates.h"
 #include "ngx_hivemind/ngx_http_hivemind_outcome.h"
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
-#include "ngx_hivemind/routing/load_balancer.h"
 
 #include <hivemind/system.h>
 

@@ -1,7 +1,5 @@
 #include "core/base/memory.h"
 
-#include "core/base/assert.h"
-
 #include <hivemind/base.h>
 
 #include <errno.h>

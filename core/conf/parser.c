@@ -1,6 +1,5 @@
 #include "core/conf/parser.h"
 
-#include "core/base/memory.h"
 #include "core/conf/internal.h"
 #include "core/conf/value.h"
 #include "core/conf/yaml_events.h"

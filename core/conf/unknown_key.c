@@ -1,7 +1,6 @@
 /* Suggests a fix for an unknown key, which may be renamed, misspelled or in the wrong section. */
 #include "core/base/renamed_names.h"
 #include "core/conf/internal.h"
-#include "core/conf/similar_words.h"
 
 #include <string.h>
 

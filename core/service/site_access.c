@@ -1,6 +1,5 @@
 #include "core/service/site_access.h"
 
-#include "core/base/memory.h"
 #include "core/service/site_settings.h"
 
 _Static_assert(HM_SITE_ROUTES_MAX <= 8 * sizeof(hm_route_set), "a set has a bit for each route");

@@ -1,7 +1,5 @@
 #include "core/state/outage_rules.h"
 
-#include "core/base/memory.h"
-#include "core/base/search.h"
 #include "core/state/change_batch.h"
 #include "core/state/declared_sites.h"
 #include "core/state/outage_records.h"

@@ -1,8 +1,6 @@
 #include "core/state/records.h"
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/base/search.h"
 #include "core/service/host_config.h"
 
 #include <hivemind/module.h>

@@ -1,6 +1,5 @@
 #include "core/state/standby_records.h"
 
-#include "core/base/words.h"
 #include "core/service/site_selection.h"
 #include "core/state/declared_sites.h"
 

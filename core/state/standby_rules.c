@@ -1,6 +1,5 @@
 #include "core/state/standby_rules.h"
 
-#include "core/base/memory.h"
 #include "core/service/lost_instance.h"
 #include "core/service/shutdown_tag.h"
 #include "core/service/site_selection.h"

@@ -1,7 +1,5 @@
 #include "core/state/waiting_claims.h"
 
-#include "core/base/memory.h"
-#include "core/base/search.h"
 #include "core/state/declared_sites.h"
 #include "core/state/state_internal.h"
 #include "core/wire/legacy_phrases.h"

@@ -1,6 +1,5 @@
 #include "dns_processor/role/filter_settings.h"
 
-#include "core/base/memory.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/server/filter_chain.h"
 

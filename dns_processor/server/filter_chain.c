@@ -1,7 +1,5 @@
 #include "dns_processor/server/filter_chain.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "dns_processor/plugins.h"
 #include "dns_processor/server/filter_loader.h"
 #include "dns_processor/wire/counters.h"

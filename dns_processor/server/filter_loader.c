@@ -1,6 +1,5 @@
 #include "dns_processor/server/filter_loader.h"
 
-#include "core/base/memory.h"
 #include "core/conf/parser.h"
 #include "core/conf/quoting.h"
 

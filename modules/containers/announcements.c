@@ -3,9 +3,7 @@
  * announced and persisted like any other. The first check of each is a TTL check whose id names
  * the container ("container shop-1"), followed by the engine's socket unless it is the system
  * engine. */
-#include "core/base/hash.h"
 #include "core/base/release.h"
-#include "core/base/words.h"
 #include "modules/containers/messages.def"
 #include "modules/host/extension.h"
 

@@ -3,11 +3,9 @@
 
 #include "core/base/pidfd.h"
 #include "core/base/utf8.h"
-#include "core/base/words.h"
 #include "core/io/os/port_lookup.h"
 #include "core/local_system/program.h"
 #include "core/service/check_tag.h"
-#include "modules/host/container_check.h"
 
 #include <poll.h>
 #include <stdlib.h>

@@ -2,7 +2,6 @@
  * container labels. Access to a container engine's socket is equivalent to root, so this runs
  * outside the node. It sends only three fixed requests to the engine, and always sends the
  * complete list to the node. */
-#include "core/base/words.h"
 #include "modules/containers/container_services.h"
 #include <hivemind/system.h>
 

@@ -2,7 +2,6 @@
 #include "modules/doctor/checks.h"
 
 #include "core/base/release.h"
-#include "core/base/words.h"
 #include "core/local_system/program.h"
 #include "modules/lib/installed_software/nginx_install.h"
 #include "modules/lib/installed_software/package_manager.h"

@@ -1,7 +1,6 @@
 /* /sites: declared sites, as in `hivemind site`. */
 #include "modules/http/route_table.h"
 
-#include "core/base/memory.h"
 #include "modules/http/api.h"
 #include "modules/lib/sites/site_operation.h"
 

@@ -2,7 +2,6 @@
 #include "modules/lib/provisioning/request.h"
 #include "modules/nginx/admin.h"
 
-#include "core/base/words.h"
 #include "core/io/os/text_file.h"
 #include "core/local_system/generated_file.h"
 #include "core/local_system/program.h"

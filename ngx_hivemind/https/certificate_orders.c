@@ -1,10 +1,6 @@
 #include "ngx_hivemind/https/certificate_orders.h"
 
-#include "core/base/assert.h"
-#include "core/base/child_process.h"
-#include "core/base/hash.h"
 #include "core/base/utf8.h"
-#include "core/base/words.h"
 #include "core/io/os/text_file.h"
 #include "core/wire/legacy_phrases.h"
 #include "modules/lib/nginx_protocol/requests.h"

@@ -1,6 +1,5 @@
 #include "ngx_hivemind/https/certificate_records.h"
 
-#include "core/base/words.h"
 #include "modules/lib/nginx_protocol/requests.h"
 #include "ngx_hivemind/https/certificate_orders.h"
 #include "ngx_hivemind/routing/load_balancer.h"

@@ -1,6 +1,5 @@
 #include "ngx_hivemind/node/hidden_sites.h"
 
-#include "core/base/words.h"
 #include "core/state/declared_sites.h"
 
 #define WARNINGS_MAX 32u

@@ -1,6 +1,5 @@
 /* Feeds the routing table from a cluster node of role nginx, whose catalog it follows. */
 #include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "core/base/utf8.h"
 #include "core/io/daemon/address_monitor.h"
 #include "core/io/os/address_cache.h"

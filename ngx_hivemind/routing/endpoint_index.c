@@ -1,7 +1,5 @@
 #include "ngx_hivemind/routing/endpoint_index.h"
 
-#include "core/base/hash.h"
-
 #include <hivemind/base.h>
 
 uint64_t hm_pool_of_tag(struct hm_bytes tag)

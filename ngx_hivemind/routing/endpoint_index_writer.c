@@ -1,7 +1,6 @@
 #include "ngx_hivemind/routing/endpoint_index_writer.h"
 
 #include "core/base/hash_index.h"
-#include "core/base/memory.h"
 #include "ngx_hivemind/routing/radix_sort.h"
 
 #include <string.h>

@@ -1,7 +1,5 @@
 #include "ngx_hivemind/routing/forwarded_headers.h"
 
-#include "core/base/words.h"
-
 #include <ctype.h>
 #include <string.h>
 #include <strings.h>

@@ -1,5 +1,4 @@
 /* The shared cache of failed endpoints, and of services without working endpoints. */
-#include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "ngx_hivemind/routing/load_balancer.h"
 #include "ngx_hivemind/routing/shared_state.h"

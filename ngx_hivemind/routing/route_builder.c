@@ -1,12 +1,8 @@
 #include "ngx_hivemind/routing/route_builder.h"
 
-#include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
 #include "core/state/declared_sites.h"
 #include "ngx_hivemind/routing/site_rules.h"
-
-#include <string.h>
 
 /* The fixed cost of a route, in units of one instance. */
 #define ROUTE_WORK 8u

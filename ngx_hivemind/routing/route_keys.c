@@ -1,7 +1,5 @@
 #include "ngx_hivemind/routing/route_keys.h"
 
-#include "core/base/memory.h"
-
 #include <string.h>
 
 static bool is_same_key(const struct hm_route_key *a, const struct hm_route_key *b)

@@ -1,6 +1,5 @@
 #include "ngx_hivemind/routing/site_rules.h"
 
-#include "core/base/words.h"
 #include "core/conf/networks.h"
 
 #include <inttypes.h>

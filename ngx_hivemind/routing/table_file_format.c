@@ -1,7 +1,5 @@
 #include "ngx_hivemind/routing/table_file_format.h"
 
-#include "core/base/memory.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>

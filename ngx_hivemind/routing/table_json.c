@@ -1,7 +1,5 @@
 #include "ngx_hivemind/routing/table_json.h"
 
-#include "core/base/utf8.h"
-
 #include <inttypes.h>
 
 static void put_endpoint(struct hm_buf *out, const struct hm_table_endpoint *endpoint)

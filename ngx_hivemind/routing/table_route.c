@@ -1,8 +1,6 @@
 #include "ngx_hivemind/routing/table_route.h"
 
-#include "core/base/assert.h"
 #include "core/base/hash.h"
-#include "core/base/memory.h"
 #include "ngx_hivemind/routing/endpoint_index_writer.h"
 #include "ngx_hivemind/routing/radix_sort.h"
 

@@ -1,7 +1,5 @@
 #include "ngx_hivemind/routing/table_writer.h"
 
-#include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "ngx_hivemind/routing/table_layout.h"
 
 #include <errno.h>

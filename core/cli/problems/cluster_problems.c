@@ -1,18 +1,13 @@
 #include "core/cli/problems/cluster_problems.h"
 
-#include "core/base/search.h"
-#include "core/base/utf8.h"
-#include "core/base/words.h"
 #include "core/cli/problems/failed_nodes.h"
 #include "core/cli/problems/problem_tracking.h"
-#include "core/output/json.h"
 #include "core/output/service_errors.h"
 #include "core/service/availability_text.h"
 #include "core/service/site_advice.h"
 #include "core/state/authorization.h"
 #include "core/state/departures.h"
 #include "core/wire/node_conditions.h"
-#include "core/wire/setting_review.h"
 
 #include <hivemind/json.h>
 #include <hivemind/sites.h>

@@ -1,7 +1,5 @@
 #include "core/cli/problems/cluster_survey.h"
 
-#include "core/base/assert.h"
-#include "core/base/words.h"
 #include "core/output/service_errors.h"
 #include "core/service/traffic_split.h"
 #include "core/state/members.h"

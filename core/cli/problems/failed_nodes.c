@@ -1,6 +1,5 @@
 #include "core/cli/problems/failed_nodes.h"
 
-#include "core/base/hash.h"
 #include "core/base/hash_index.h"
 #include "core/state/departures.h"
 #include "core/state/members.h"

@@ -1,7 +1,5 @@
 #include "core/cli/problems/service_survey.h"
 
-#include "core/base/memory.h"
-#include "core/base/words.h"
 #include "core/state/outage_records.h"
 #include "core/wire/setting_review.h"
 

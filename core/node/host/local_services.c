@@ -6,7 +6,6 @@
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/phase.h"
-#include "core/node/runtime/trusted_nodes.h"
 #include "core/private_api/host_calls.h"
 #include "core/private_api/host_services.h"
 #include "core/service/host_config.h"

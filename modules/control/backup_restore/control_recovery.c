@@ -2,7 +2,6 @@
  * has permanently lost its quorum, or has never reached one. */
 #include "core/cli/framework/installation.h"
 #include "modules/control/backup_restore/stopped_rejoin.h"
-#include "modules/control/commands.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,6 @@
 #include "modules/control/backup_restore/upgrade_findings.h"
 
 #include "core/base/ids.h"
-#include "core/base/memory.h"
 #include "core/base/utf8.h"
 #include "core/cli/framework/cli.h"
 #include "core/service/rule_tags.h"

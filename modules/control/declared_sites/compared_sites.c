@@ -1,9 +1,5 @@
 #include "modules/control/declared_sites/compared_sites.h"
 
-#include "core/base/hash.h"
-#include "core/base/memory.h"
-#include "core/base/search.h"
-#include "core/state/view.h"
 #include "modules/lib/sites/site_file.h"
 
 #include <string.h>

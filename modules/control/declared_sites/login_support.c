@@ -3,7 +3,6 @@
 #include "core/node/module_sites.h"
 #include "core/output/json.h"
 #include "core/state/declared_sites.h"
-#include "core/state/site_changes.h"
 #include "modules/lib/nginx_protocol/local_config.h"
 
 #include <hivemind/sites.h>

@@ -2,7 +2,6 @@
 #include "core/base/utf8.h"
 #include "core/cli/framework/plugin_loading/module_commands.h"
 #include "core/cli/framework/reviews.h"
-#include "core/output/json.h"
 #include "modules/control/commands.h"
 #include "modules/control/declared_sites/site_arguments.h"
 #include "modules/control/nginx_report.h"

@@ -1,7 +1,6 @@
 #include "modules/control/declared_sites/site_paths.h"
 
 #include "core/conf/networks.h"
-#include "core/service/site_settings.h"
 #include "modules/lib/sites/site_file.h"
 
 /* ---- audiences ---- */

@@ -2,7 +2,6 @@
 
 #include "core/cli/problems/problem_tracking.h"
 #include "core/output/service_errors.h"
-#include "core/wire/traffic_requests.h"
 
 #include <hivemind/system.h>
 
