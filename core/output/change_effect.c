@@ -290,9 +290,9 @@ static void describe_loss(const struct hm_name *service, const struct hm_loss *l
                   hm_cause_remedy(loss->cause));
 }
 
-static void add_losses(struct hm_change_effect *effect, struct affected_service *service)
+static void add_own_instances(const struct hm_change_effect *effect,
+                              struct affected_service *service)
 {
-    HM_LOCAL(hm_losses, losses);
     const struct instance_range old_own = find_service(&effect->before, &service->name);
     const struct instance_range new_own = find_service(&effect->after, &service->name);
     HM_EACH(old_own.items, old_own.count, instance) {
@@ -301,8 +301,13 @@ static void add_losses(struct hm_change_effect *effect, struct affected_service 
     HM_EACH(new_own.items, new_own.count, instance) {
         add_instance(instance, &service->split, &service->after);
     }
-    hm_availability_losses(&service->before, &service->after, &losses);
     service->route_loss = hm_availability_route_loss(&service->before, &service->after);
+}
+
+static void add_losses(struct hm_change_effect *effect, const struct affected_service *service)
+{
+    HM_LOCAL(hm_losses, losses);
+    hm_availability_losses(&service->before, &service->after, &losses);
     hm_show_losses(&service->name, &losses, effect->losses);
     HM_EACH(losses.items, losses.count, loss) {
         describe_loss(&service->name, loss, &effect->warnings);
@@ -385,47 +390,39 @@ static void add_wildcard_loss(struct hm_change_effect *effect, const struct new_
 
 /* ---- routes ---- */
 
-/* Finds the sites that are lost only if a route points to the service, because its instances
- * without --vhost then serve no undeclared name (rule 2). Listings do not show routes. */
-static void find_preview_losses(const struct hm_change_effect *effect,
-                                const struct affected_service *service, struct hm_losses *out)
+/* If a route points to the service, its instances without --vhost serve no undeclared name (rule
+ * 2). Listings do not show routes. */
+static void note_route(struct affected_service *service)
 {
-    struct hm_service_availability before = service->before;
-    struct hm_service_availability after = service->after;
-    before.is_declared = true;
-    after.is_declared = true;
-    hm_availability_losses(&before, &after, out);
-    HM_FILTER(out->items, out->count, loss, loss->vhost.size && !has_loss(effect, loss->vhost));
+    service->before.is_declared = true;
+    service->after.is_declared = true;
 }
 
-static bool depends_on_routes(const struct hm_change_effect *effect,
-                              const struct affected_service *service)
+static bool depends_on_routes(const struct affected_service *service)
 {
-    HM_LOCAL(hm_losses, previews);
-    find_preview_losses(effect, service, &previews);
-    return previews.count > 0 || service->route_loss != HM_CAUSE_NONE;
+    HM_LOCAL(hm_losses, known);
+    HM_LOCAL(hm_losses, routed);
+    struct affected_service target = *service;
+    note_route(&target);
+    hm_availability_losses(&service->before, &service->after, &known);
+    hm_availability_losses(&target.before, &target.after, &routed);
+    return service->route_loss != HM_CAUSE_NONE || known.count != routed.count ||
+           HM_FIND(known.items, known.count, loss,
+                   loss->cause != routed.items[loss - known.items].cause ||
+                       !hm_bytes_equal(loss->vhost, routed.items[loss - known.items].vhost));
 }
 
-static void add_preview_losses(struct hm_change_effect *effect,
-                               const struct affected_service *service)
-{
-    HM_LOCAL(hm_losses, previews);
-    find_preview_losses(effect, service, &previews);
-    hm_show_losses(&service->name, &previews, effect->losses);
-    HM_EACH(previews.items, previews.count, loss) {
-        describe_loss(&service->name, loss, &effect->warnings);
-    }
-}
-
-/* Adds the losses that follow from a line of the reply to HM_ROUTES_TO_SERVICES_REQUEST. */
-static void add_route_loss(struct hm_change_effect *effect, struct hm_bytes line)
+/* Takes the target from a line of the reply to HM_ROUTES_TO_SERVICES_REQUEST. May return NULL. */
+static struct affected_service *take_target(const struct hm_change_effect *effect,
+                                            struct hm_bytes *line)
 {
     struct hm_name name;
-    const struct affected_service *target =
-        hm_text_name(&line, &name) ? find_affected(effect->measurement, &name) : NULL;
-    if (target) {
-        add_preview_losses(effect, target);
-    }
+    return hm_text_name(line, &name) ? find_affected(effect->measurement, &name) : NULL;
+}
+
+static void add_route_loss(struct hm_change_effect *effect, struct hm_bytes line)
+{
+    const struct affected_service *target = take_target(effect, &line);
     if (!target || target->route_loss == HM_CAUSE_NONE) {
         return;
     }
@@ -437,8 +434,8 @@ static void add_route_loss(struct hm_change_effect *effect, struct hm_bytes line
     const char *reason = loss.cause == HM_CAUSE_NO_INSTANCE ? "no instance without --vhost is left"
                                                             : hm_cause_text(loss.cause);
     hm_buf_printf(&effect->warnings, "the %s %.*s%.*s to service %s is unavailable: %s\n",
-                  path.size ? "route" : "login of", HM_TEXT(loss.vhost), HM_TEXT(path), name.text,
-                  reason);
+                  path.size ? "route" : "login of", HM_TEXT(loss.vhost), HM_TEXT(path),
+                  target->name.text, reason);
 }
 
 /* ---- the steps, from the last to the first ---- */
@@ -458,6 +455,29 @@ static void discard_losses(struct hm_change_effect *effect)
     hm_buf_clear(&effect->warnings);
 }
 
+/* Replaces the losses. `routes` has the lines of the reply to HM_ROUTES_TO_SERVICES_REQUEST. */
+static void list_losses(struct hm_change_effect *effect, struct hm_bytes routes)
+{
+    const struct hm_measurement *measurement = effect->measurement;
+    discard_losses(effect);
+    effect->losses = json_array();
+    for (struct hm_bytes rest = routes, line; hm_text_line(&rest, &line);) {
+        struct affected_service *target = take_target(effect, &line);
+        if (target) {
+            note_route(target);
+        }
+    }
+    HM_EACH(measurement->services, measurement->service_count, service) {
+        add_losses(effect, service);
+    }
+    HM_EACH(measurement->sites, measurement->site_count, added) {
+        add_wildcard_loss(effect, added);
+    }
+    for (struct hm_bytes rest = routes, line; hm_text_line(&rest, &line);) {
+        add_route_loss(effect, line);
+    }
+}
+
 static void accept_routes(struct hm_change_effect *effect, const struct hm_message *reply)
 {
     bool is_answer = reply->kind == HM_MSG_answer;
@@ -467,23 +487,19 @@ static void accept_routes(struct hm_change_effect *effect, const struct hm_messa
     }
     effect->step = HM_EFFECT_STEP_IDLE;
     if (is_answer && reply->answer.status == HM_OK) {
-        for (struct hm_bytes rest = reply->answer.data, line; hm_text_line(&rest, &line);) {
-            add_route_loss(effect, line);
-        }
+        list_losses(effect, reply->answer.data);
     }
 }
 
 static void finish_wildcards(struct hm_change_effect *effect)
 {
     struct hm_measurement *measurement = effect->measurement;
-    HM_EACH(measurement->sites, measurement->site_count, added) {
-        add_wildcard_loss(effect, added);
-    }
+    list_losses(effect, hm_bytes_of_text(""));
     enum hm_effect_step next = HM_EFFECT_STEP_IDLE;
     hm_buf_printf(&measurement->routes_request, "%llu",
                   (unsigned long long)measurement->report.index);
     HM_EACH(measurement->services, measurement->service_count, service) {
-        if (depends_on_routes(effect, service)) {
+        if (depends_on_routes(service)) {
             hm_buf_printf(&measurement->routes_request, " %s", service->name.text);
             next = HM_EFFECT_STEP_ROUTES;
         }
@@ -494,9 +510,8 @@ static void finish_wildcards(struct hm_change_effect *effect)
 static void finish_services(struct hm_change_effect *effect)
 {
     struct hm_measurement *measurement = effect->measurement;
-    effect->losses = json_array();
     HM_EACH(measurement->services, measurement->service_count, service) {
-        add_losses(effect, service);
+        add_own_instances(effect, service);
     }
     collect_new_sites(effect);
     /* Any service can own a wildcard. */
