@@ -1,5 +1,5 @@
 """Runs the tests that report a speed (tests/system/speed_goals.py), one at a time, and compares the worst value of each
-figure with its goal."""
+figure with its goal. The exit code is 3 if a test failed, or a goal was missed."""
 
 import argparse
 import os
@@ -38,7 +38,7 @@ def main():
     print(figures.table())
     if arguments.json:
         figures.write(arguments.json)
-    sys.exit(0 if has_passed else EXIT_FAULT)
+    sys.exit(0 if has_passed and all(row["met"] for row in figures.rows) else EXIT_FAULT)
 
 
 if __name__ == "__main__":
