@@ -30,17 +30,20 @@ DATA_BYTES = 400   # event payload; larger than any packet of an idle cluster
 STALL_S = 0.6      # `bench stalls` has longer stalls
 STALLING_S = 20
 SETTINGS = (f"A stall lasts about {STALL_S} s.",
+            "One of Hivemind's control nodes is also a DNS server.",
             "Hivemind's nodes have the additional role of tests/bench/reporter.c. Serf's events are sent with -coalesce=false.")
 
 GOALS = {  # (unit, Hivemind's goal); a dictionary limits the goal to certain cluster sizes
     "joined": ("s", {100: 0.5}), "private": ("MiB", 0.7), "pss": ("MiB", 0.7), "idle": ("B/s", 200),
     "lost": ("events", 0), "unmeasured": ("failures", 0),
-    "killed": ("s", 0.25), "false": ("nodes", 0), "event": ("ms", {100: 60}),
+    "killed": ("s", 0.25), "left": ("s", 2), "false": ("nodes", 0), "event": ("ms", {100: 60}),
     "payloads": ("", {100: 1.1})}
 NAMES = {
     "joined": "time until all nodes have joined", "private": "private memory per node", "pss": "PSS per node",
     "idle": "idle traffic per node",
     "idle_first": "idle traffic per initial node (control node)",
+    "left": "Machine failure until clients leave an instance that has a healthy sibling, median",
+    "left_worst": "Machine failure until clients leave an instance that has a healthy sibling, max",
     "silent": "Machine failure to removal on all nodes, median", "silent_worst": "Machine failure to removal on all nodes, max",
     "killed": "Daemon crash detected by all nodes, median", "killed_worst": "Daemon crash detected by all nodes, max",
     "false": "false removals while a third of the nodes stall",
@@ -48,7 +51,8 @@ NAMES = {
     "lost": "events not delivered to all nodes in 5 s",
     "unmeasured": "failure rounds that timed out (excluded above)",
     "payloads": "copies of an event per node"}
-UNITS = {"lost": "events", "unmeasured": "failures", "idle_first": "B/s", "killed_worst": "s", "silent": "s", "silent_worst": "s", "event_worst": "ms"}
+UNITS = {"lost": "events", "unmeasured": "failures", "idle_first": "B/s", "killed_worst": "s", "silent": "s", "silent_worst": "s",
+         "left_worst": "s", "event_worst": "ms"}
 
 
 def progress(text):
@@ -114,18 +118,25 @@ def events(side, rounds, own_network):
 
 
 def dies(side, number, how):
-    """Sends the signal `how` to a node, and then restarts the node. Returns the seconds until all other nodes have
-    removed the node, or None if the removal or the rejoin timed out. A stopped process does not reject packets, like a
-    machine that has lost power."""
+    """Sends the signal `how` to a node, and then restarts the node. Returns the seconds until clients leave a stopped node, and
+    until all other nodes have removed the node, or None if the removal or the rejoin timed out. A stopped process does not reject
+    packets, like a machine that has lost power."""
     others = [other for other in side.numbers() if other != number]
+    is_silent = how == signal.SIGSTOP  # crashes follow each other so quickly that the removal brake would retain their instances
+    if is_silent:
+        side.announce_with_sibling(number)
     side.monitor.listen_for(random.uniform(1, 2))
     side.monitor.forget()
     start = time.monotonic()
     side.monitor.send(number, how)
     took = None
     try:
+        left = None
+        if is_silent:
+            side.wait_omitted(number, others)
+            left = time.monotonic() - start
         side.wait_failed(number, others)
-        took = time.monotonic() - start
+        took = left, time.monotonic() - start
     except MissingOutput as missing_output:
         progress(f"{side.name}: {missing_output}")
     side.monitor.end(number)
@@ -140,11 +151,10 @@ def dies(side, number, how):
 
 
 def deaths(side, count, rounds, how):
-    """Returns the detection times in seconds, and the number of rounds that timed out."""
+    """Returns a list of each time of `dies`, and the number of rounds that timed out."""
     victims = [FIRST + 1 + i % (count - FIRST) for i in range(rounds)]
-    took = [dies(side, number, how) for number in victims]
-    seen = [seconds for seconds in took if seconds is not None]
-    return seen, len(took) - len(seen)
+    seen = [times for number in victims if (times := dies(side, number, how))]
+    return [left for left, _ in seen], [removed for _, removed in seen], rounds - len(seen)
 
 
 def middle_and_worst(values):
@@ -185,7 +195,9 @@ def measure_side(side, count, options, found):
     found["unmeasured"] = 0
     for what, how in (("silent", signal.SIGSTOP), ("killed", signal.SIGKILL)):
         progress(f"{side.name}, {count} nodes: {options.rounds} failures by {how.name}")
-        took, others = deaths(side, count, options.rounds, how)
+        left, took, others = deaths(side, count, options.rounds, how)
+        if how == signal.SIGSTOP:
+            found["left"], found["left_worst"] = middle_and_worst(left)
         found[what], found[f"{what}_worst"] = middle_and_worst(took)
         found["unmeasured"] += others
     progress(f"{side.name}, {count} nodes: a third of the nodes stall")
@@ -263,7 +275,7 @@ def crowd(figures, side, count, options):
     private, pss = memory_kib(side.monitor.pid(1))
     figures.add(f"private memory, {name_of(1)}", private / 1024, "MiB")
     figures.add(f"PSS, {name_of(1)}", pss / 1024, "MiB")
-    took, others = deaths(side, count, options.rounds, signal.SIGKILL)
+    _, took, others = deaths(side, count, options.rounds, signal.SIGKILL)
     middle, worst = middle_and_worst(took)
     figures.add("crash detected by all nodes, median", middle, "s", 0.25)
     figures.add("crash detected by all nodes, max", worst, "s")

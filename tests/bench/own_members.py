@@ -1,6 +1,7 @@
 """Runs three control nodes and many hosts on loopback. Each node reports membership changes in its log and through
 the role in reporter.c."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -11,9 +12,11 @@ import tempfile
 
 from demo import SANITIZERS, until
 from event_readers import OutputMonitor
+from polling_clients import SRV, Dns
 
 NET = "127.79."
 FIRST = 3  # the control plane
+ZONE, DNS_PORT = "corp.internal", 5353  # of the last control node
 # Hosts store their files on tmpfs, because real hosts do not compete for a single disk.
 MEMORY = pathlib.Path("/dev/shm")
 
@@ -59,13 +62,15 @@ class Hivemind:
     def write(self, number, count):
         text = NODE.format(name=name_of(number), dir=self.dir, address=address(number), count=count,
                            data=self.disk if number <= FIRST else self.dir,
-                           role="control" if number <= FIRST else "host",
+                           role="control" if number < FIRST else "control, dns" if number == FIRST else "host",
                            reporter=self.build / "tests" / "bench" / "reporter.so")
         others = [address(n) for n in range(1, FIRST + 1) if n != number]
         if number <= FIRST:
             text += f"control: {{bootstrap: {str(number == 1).lower()}, root_key: {self.dir}/root.key}}\n"
         else:
             text += f"token_file: {self.dir}/member.token\n"
+        if number == FIRST:
+            text += f"dns: {{listen: ['{address(number)}:{DNS_PORT}'], zones: [{{name: {ZONE}}}]}}\n"
         if number > 1:
             text += f"join: [{', '.join(others)}]\n"
         self.file(number).write_text(text)
@@ -108,6 +113,15 @@ class Hivemind:
     def wait_failed(self, number, by):
         self.monitor.wait(by, lambda output: f"failed {name_of(number)}\n" in output,
                           f"that {name_of(number)} failed")
+
+    def announce_with_sibling(self, number):
+        """Registers an instance on this host and on another host. The port of an instance is the number of its host."""
+        for host in number, FIRST + 2 if number == FIRST + 1 else FIRST + 1:
+            self.cli(host, "announce", "web", host, "--check", "none")
+
+    def wait_omitted(self, number, _by):
+        with contextlib.closing(Dns(address(FIRST), DNS_PORT, f"_web._tcp.{ZONE}", SRV)) as client:
+            until(f"DNS omits {name_of(number)}", lambda: number not in client.query())
 
     def emit(self, event, data, by):
         self.cli(by, "emit", event, data)

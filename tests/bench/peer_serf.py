@@ -54,6 +54,13 @@ class Serf:
         self.monitor.wait(by, lambda output: f"EventMemberFailed: agent-{number} " in output,
                           f"that agent-{number} failed")
 
+    def announce_with_sibling(self, _number):
+        """Serf has no services."""
+
+    def wait_omitted(self, number, by):
+        """Serf has no state between alive and failed that its clients can see."""
+        self.wait_failed(number, by)
+
     def emit(self, event, data, by):
         subprocess.run(["serf", "event", f"-rpc-addr={address(by)}:7373", "-coalesce=false", event,
                         data], check=True, stdout=subprocess.DEVNULL)

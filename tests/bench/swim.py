@@ -12,7 +12,7 @@ from figures import Figures
 
 SIZES = (1000, 3000, 10000, 30000, 100000)
 FLAT = 0.02
-LAWS = {"silent_removed_mean_ms": "mean time to detect a hung node",
+LAWS = {"silent_detected_mean_ms": "mean time to detect a hung node",
         "idle_bytes_a_second": "idle traffic per node"}
 
 
@@ -43,8 +43,9 @@ def measure(figures, build, limit):
         print(f"-- {n} nodes", file=sys.stderr, flush=True)
         found[n] = run(build, "law", n)
         row = found[n]
-        figures.add(f"{n} nodes: time to detect a hung node, mean", row["silent_removed_mean_ms"], "ms")
-        figures.add(f"{n} nodes: time to detect a hung node, max of 20", row["silent_removed_worst_ms"], "ms", 2000)
+        figures.add(f"{n} nodes: time to detect a hung node, mean", row["silent_detected_mean_ms"], "ms")
+        figures.add(f"{n} nodes: time to detect a hung node, max of 20", row["silent_detected_worst_ms"], "ms", 2000)
+        figures.add(f"{n} nodes: time to remove a hung node, one failure", row["silent_removed_ms"], "ms")
         figures.add(f"{n} nodes: idle traffic per node", row["idle_bytes_a_second"],
                     "B/s", 200)
         figures.add(f"{n} nodes: hops until an event reaches the last node", row["event_hops"], "hops")

@@ -3,6 +3,7 @@
 #include "tests/sim/scale.h"
 
 #include "core/base/memory.h"
+#include "core/node/node.h"
 #include "tests/sim/plant.h"
 
 #include <stdio.h>
@@ -63,19 +64,25 @@ static uint32_t pick_living(struct scale *scale)
 
 /* ---- scaling ---- */
 
+/* Makes a node unresponsive, and returns the time until its removal. */
+static hm_ms time_removal(struct scale *scale)
+{
+    uint32_t node = pick_living(scale);
+    hm_ms since = scale->now;
+    scale_kill(scale, node, false);
+    while (scale_is_member(scale, node) && scale->now < since + 20000) {
+        scale_run(scale, scale->now + 1);
+    }
+    return scale->now - since;
+}
+
 static hm_ms silence(struct scale *scale, hm_ms *worst)
 {
     hm_ms sum = 0;
     /* Most nodes stay alive. */
     unsigned turns = scale->count < 4 * KILLED ? scale->count / 4 : KILLED;
     for (unsigned i = 0; i < turns; i++) {
-        uint32_t node = pick_living(scale);
-        hm_ms since = scale->now;
-        scale_kill(scale, node, false);
-        while (scale_is_member(scale, node) && scale->now < since + 20000) {
-            scale_run(scale, scale->now + 1);
-        }
-        hm_ms took = scale->now - since;
+        hm_ms took = time_removal(scale);
         *worst = took > *worst ? took : *worst;
         sum += took;
         scale_run(scale, scale->now + 137 + 31 * (i % 10));
@@ -133,9 +140,12 @@ static int law(uint32_t count, uint64_t seed, hm_ms line_ms)
     print("list_bytes_a_member", (double)scale.state_bytes / count);
     grow_tree(&scale);
     event_to_all(&scale);
-    print("silent_removed_mean_ms", (double)silence(&scale, &worst));
-    print("silent_removed_worst_ms", (double)worst);
+    /* Without a grace period, a node is removed at the moment at which it would be marked. */
+    print("silent_detected_mean_ms", (double)silence(&scale, &worst));
+    print("silent_detected_worst_ms", (double)worst);
     expect(worst < 2000 + 10 * line_ms, "a silent node was a member for too long");
+    scale.verdict.config.grace_ms = HM_UNRESPONSIVE_GRACE_MS;
+    print("silent_removed_ms", (double)time_removal(&scale));
     expect(scale.totals.healthy_removed == 0, "a healthy node was removed");
     scale_run(&scale, scale.now < 60000 ? 60000 : scale.now + 2000);
     expect(check_slices(&scale) >= 1, "a slice is not whole");
