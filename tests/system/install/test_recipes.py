@@ -180,6 +180,7 @@ def test_three_node_cluster_guide_works_as_written():
         assert served() == {"m3"} and leads() == ["1", "3"], "it is still drained"
         work.run(two)
         until("it serves again", lambda: served() == {"m2", "m3"} and leads() == ["1", "2", "3"])
+        work.next("nginx")  # only for a hand-written server
 
         recipe.run(*hosts)
         until("nginx answers on all", lambda: one.run("hivemind services nginx-sites").stdout.count(" passing ") == 3)
