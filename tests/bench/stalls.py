@@ -33,6 +33,7 @@ CHANGES_PER_S = 5
 POLLS_PER_S = 10
 FAILED_HOSTS = 5
 FAILURE_GAP_S = 6  # three failures within 10 s would engage the removal brake
+PHASE_S = 4  # a multiple of the probe intervals of both systems
 WITNESS = 2  # this server never stalls
 
 # Processes that stall together. The durations are ranges.
@@ -99,6 +100,7 @@ def measure_detection(measurement, _options):
     """`web` runs on every host. A probe service has one instance, which DNS keeps until the removal."""
     resolver, left_s, removed_s = measurement.resolvers[WITNESS], [], []
     for host in range(FAILED_HOSTS):
+        time.sleep(random.uniform(0, PHASE_S))  # the failure must not be in step with the probes
         began = time.monotonic()
         measurement.system.hosts[host].send_signal(signal.SIGSTOP)
         until(f"clients leave host{host}", lambda host=host: f"host{host}" not in resolver.ports("web"), TIMEOUT_S)

@@ -13,6 +13,7 @@ import contextlib
 import http.client
 import json
 import pathlib
+import random
 import re
 import shutil
 import signal
@@ -33,6 +34,7 @@ SERVICES = 100
 FAILURE_ROUNDS = 5
 LOAD_ROUNDS, LOAD_SECONDS = 3, 2
 SETTLE_SECONDS = 5
+PHASE_SECONDS = 4  # a multiple of the probe intervals of both systems
 
 
 class Hivemind:
@@ -149,7 +151,7 @@ def time_removal(system, signal_number):
     time_registration(system, "stable", "shared")
     time_registration(system, "victim", "shared", 8081)
     time_registration(system, "victim", "fragile")
-    time.sleep(SETTLE_SECONDS)
+    time.sleep(SETTLE_SECONDS + random.uniform(0, PHASE_SECONDS))  # the failure must not be in step with the probes
     process = system.process("victim")
     shared = Dns("127.0.0.1", system.dns_port, system.srv_name % "shared", SRV)
     with dns_client(system, "fragile") as client, contextlib.closing(shared):
