@@ -57,11 +57,12 @@ static void set_default_list(struct hm_conf *conf, struct hm_conf_node *list, co
     }
 }
 
+/* Does nothing if the key is set, or has no default. */
 static void add_default(struct hm_conf *conf, struct hm_conf_node *map,
                         const struct hm_conf_key *key, struct hm_conf_errors *errors)
 {
     bool value = key->shape == HM_CONF_ONE && key->type != HM_CONF_MAP;
-    if (value && !key->fallback) {
+    if (key->needs || (value && !key->fallback) || hm_conf_child(map, key->name)) {
         return;
     }
     struct hm_conf_node *node = hm_conf_node_new(conf, map, key, key->shape, key->name);
@@ -153,24 +154,30 @@ static void check_row(const struct hm_conf_node *map, size_t row, struct hm_conf
     }
 }
 
-/* Shares the default nodes of the previous list item, `before`, if `map` omits the same keys.
- * This saves memory in lists with thousands of maps, such as zones. Returns true if the nodes
- * are shared. */
+/* Shares the default nodes of the previous list item, `before`, if `map` sets the same keys in
+ * the same order. This saves memory in lists with thousands of maps, such as zones. Returns true if
+ * the nodes are shared. */
 static bool share_defaults(struct hm_conf_node *map, const struct hm_conf_node *before)
 {
-    bool same = before && before->schema == map->schema;
-    for (size_t i = 0; same && i < map->schema->count; i++) {
-        const char *name = map->schema->keys[i].name;
-        same = (hm_conf_child(map, name) != NULL) == hm_conf_is_set(before, name);
+    if (!before || before->schema != map->schema) {
+        return false;
     }
-    for (struct hm_conf_node *at = same ? before->first : NULL; at; at = at->next) {
-        if (at->origin.line == 0) {
-            *(map->last ? &map->last->next : &map->first) = at;
-            map->last = at;
-            map->count++;
+    struct hm_conf_node *other = before->first; /* the defaults follow the keys that are set */
+    for (const struct hm_conf_node *node = map->first; node; node = node->next) {
+        if (!other || other->key != node->key || other->origin.line == 0) {
+            return false;
         }
+        other = other->next;
     }
-    return same;
+    if (other && other->origin.line > 0) {
+        return false;
+    }
+    for (; other; other = other->next) {
+        *(map->last ? &map->last->next : &map->first) = other;
+        map->last = other;
+        map->count++;
+    }
+    return true;
 }
 
 static void finish_map(struct hm_conf *conf, struct hm_conf_node *map,
@@ -186,9 +193,7 @@ static void finish_map(struct hm_conf *conf, struct hm_conf_node *map,
     }
     bool shared = share_defaults(map, before);
     for (size_t i = 0; i < map->schema->count && !shared; i++) {
-        if (!map->schema->keys[i].needs && !hm_conf_child(map, map->schema->keys[i].name)) {
-            add_default(conf, map, &map->schema->keys[i], errors);
-        }
+        add_default(conf, map, &map->schema->keys[i], errors);
     }
     remove_broken(map);
 }
