@@ -15,7 +15,8 @@ static int report_error(struct hm_site_operation *operation)
 {
     HM_LOCAL(hm_buf, reason);
     if (operation->error_place) {
-        hm_buf_printf(&reason, "%s: ", operation->error_place);
+        hm_buf_printf(&reason, "%s:%u: ", operation->error_place->file,
+                      operation->error_place->line);
     }
     hm_buf_append_text(&reason, hm_buf_text(&operation->error));
     return hm_print_status_error((uint16_t)operation->status, hm_buf_view(&reason));

@@ -1,5 +1,6 @@
 #include "modules/lib/sites/site_file.h"
 
+#include "core/base/hash.h"
 #include "core/conf/networks.h"
 #include "core/conf/parser.h"
 #include "core/output/json.h"
@@ -175,19 +176,27 @@ static const struct hm_conf_node *locate_error(const struct hm_conf_node *map,
     return key && hm_conf_is_set(node, key) ? hm_conf_get(node, key) : node;
 }
 
-static void check_unique(json_t *places, struct hm_bytes name, const struct hm_conf_node *node,
-                         struct hm_conf_errors *errors)
+const struct hm_site_place *hm_site_file_find_place(const struct hm_site_file *file,
+                                                    struct hm_bytes name)
 {
-    const char *key = (const char *)name.data; /* hm_site_copy_name has terminated the text */
-    json_t *first = json_object_get(places, key);
+    uint32_t slot = HM_INDEX_FIND(&file->by_name, hm_hash(0, name), at,
+                                  hm_bytes_equal(file->places[at].name, name));
+    return slot == HM_INDEX_END ? NULL : &file->places[slot];
+}
+
+static void check_unique(struct hm_site_file *file, struct hm_bytes name,
+                         const struct hm_conf_node *node, struct hm_conf_errors *errors)
+{
+    const struct hm_site_place *first = hm_site_file_find_place(file, name);
     if (first) {
-        hm_conf_error(errors, &node->origin, "%s is already declared in %s: remove one entry", key,
-                      json_string_value(first));
-    } else {
-        HM_LOCAL(hm_buf, place);
-        hm_buf_printf(&place, "%s:%u", node->origin.file, node->origin.line);
-        json_object_set_new(places, key, hm_json_text(hm_buf_view(&place)));
+        hm_conf_error(errors, &node->origin, "%.*s is already declared in %s:%u: remove one entry",
+                      HM_TEXT(name), first->file, first->line);
+        return;
     }
+    const char *path = hm_arena_text(&file->arena, node->origin.file, strlen(node->origin.file));
+    hm_index_add(&file->by_name, hm_hash(0, name), (uint32_t)file->place_count);
+    HM_APPEND(file->places, file->place_count) =
+        (struct hm_site_place){name, path, node->origin.line};
 }
 
 /* Rule 5 applies only to files, because the cluster may have stored such routes in release 1.3. */
@@ -207,7 +216,7 @@ static void check_aliases(const struct hm_site_declaration *site, const struct h
 }
 
 static void check_site(const struct hm_site_declaration *site, const struct hm_conf_node *map,
-                       json_t *places, struct hm_conf_errors *errors)
+                       struct hm_site_file *file, struct hm_conf_errors *errors)
 {
     struct hm_site_error error;
     if (!hm_site_declaration_is_valid(site, &error)) {
@@ -216,10 +225,10 @@ static void check_site(const struct hm_site_declaration *site, const struct hm_c
         return;
     }
     check_aliases(site, map, errors);
-    check_unique(places, site->name, hm_conf_get(map, "name"), errors);
+    check_unique(file, site->name, hm_conf_get(map, "name"), errors);
     const struct hm_conf_node *item = hm_conf_first(map, "redirects");
     HM_EACH(site->redirects, site->redirects_count, redirect) {
-        check_unique(places, redirect->name, item, errors);
+        check_unique(file, redirect->name, item, errors);
         item = item->next;
     }
 }
@@ -227,9 +236,6 @@ static void check_site(const struct hm_site_declaration *site, const struct hm_c
 bool hm_site_file_read(struct hm_site_file *file, const struct hm_conf_node *root,
                        struct hm_conf_errors *errors)
 {
-    if (!file->places) {
-        file->places = json_object();
-    }
     const struct hm_conf_node *list = hm_conf_get(root, "sites");
     /* With --prune, a truncated file from a failed generator would delete every site. */
     if (!hm_conf_is_set(root, "sites")) {
@@ -241,7 +247,7 @@ bool hm_site_file_read(struct hm_site_file *file, const struct hm_conf_node *roo
     }
     for (const struct hm_conf_node *map = list->first; map; map = map->next) {
         struct hm_site_declaration site = read_site(&file->arena, map, errors);
-        check_site(&site, map, file->places, errors);
+        check_site(&site, map, file, errors);
         hm_site_declaration_sort(&site);
         hm_site_options_sort(&site.options);
         HM_EACH(site.routes, site.routes_count, route) {
@@ -268,7 +274,8 @@ bool hm_site_file_parse(struct hm_site_file *file, const char *name, struct hm_b
 void hm_site_file_fini(struct hm_site_file *file)
 {
     hm_free(file->sites);
-    json_decref(file->places);
+    hm_free(file->places);
+    hm_index_fini(&file->by_name);
     hm_arena_fini(&file->arena);
     *file = (struct hm_site_file){0};
 }

@@ -1,6 +1,7 @@
 /* The format of a site file (docs/reference/sites.md), in YAML and in JSON. */
 #pragma once
 
+#include "core/base/hash_index.h"
 #include "core/conf/tree.h"
 #include "core/service/site_declaration.h"
 
@@ -16,9 +17,14 @@ extern const struct hm_conf_schema hm_site_schema, hm_site_file_schema;
 struct hm_site_file {
     struct hm_site_declaration *sites;
     size_t count;
-    /* Maps each name that was read, including the redirects, to the text "FILE:LINE". */
-    json_t *places;
-    bool has_exclusive; /* a site has the obsolete key `exclusive` */
+    struct hm_site_place {
+        struct hm_bytes name;
+        const char *file;
+        uint32_t line;
+    } * places; /* of each name that was read, including the redirects */
+    size_t place_count;
+    struct hm_index by_name; /* of `places` */
+    bool has_exclusive;      /* a site has the obsolete key `exclusive` */
     struct hm_arena arena;
 };
 
@@ -30,6 +36,9 @@ HM_MUST_USE bool hm_site_file_read(struct hm_site_file *file, const struct hm_co
 /* Likewise for untrusted YAML or JSON text. `name` is the name of the file in the errors. */
 HM_MUST_USE bool hm_site_file_parse(struct hm_site_file *file, const char *name,
                                     struct hm_bytes text, struct hm_conf_errors *errors);
+/* Returns NULL if the name was not read. */
+const struct hm_site_place *hm_site_file_find_place(const struct hm_site_file *file,
+                                                    struct hm_bytes name);
 void hm_site_file_fini(struct hm_site_file *file);
 
 /* Appends YAML that hm_site_file_parse reads as the same declarations. */

@@ -205,14 +205,13 @@ static void take_page(struct hm_site_operation *operation, struct hm_bytes body)
 }
 
 /* `change` is an untrusted position in the plan. */
-static const char *find_place(const struct hm_site_operation *operation, json_int_t change)
+static const struct hm_site_place *find_place(const struct hm_site_operation *operation,
+                                              json_int_t change)
 {
     if (change < 0 || (size_t)change >= operation->plan.count) {
         return NULL;
     }
-    HM_LOCAL(hm_buf, name);
-    hm_buf_set(&name, operation->plan.changes[change].site.name);
-    return json_string_value(json_object_get(operation->file.places, hm_buf_text(&name)));
+    return hm_site_file_find_place(&operation->file, operation->plan.changes[change].site.name);
 }
 
 static void add_opened_path(struct hm_site_operation *operation, const char *site, const char *path)

@@ -41,8 +41,8 @@ struct hm_site_operation {
     enum hm_site_step step;
     enum hm_status status; /* an error ends the operation */
     struct hm_buf error;
-    bool requires_force;     /* the error; `result` has the plan and its effects */
-    const char *error_place; /* "FILE:LINE" of the refused site, borrowed from `file`; or NULL */
+    bool requires_force;                     /* the error; `result` has the plan and its effects */
+    const struct hm_site_place *error_place; /* of the refused site, in `file`; or NULL */
     /* The response that the HTTP API documents, without the warnings. From HM_SITE_STEP_COMMIT on,
      * the object describes the plan. An export fills `file` instead. */
     json_t *result;
