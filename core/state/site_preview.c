@@ -44,7 +44,8 @@ static void merge_records(struct hm_site_preview *preview, const struct hm_recor
     HM_EACH(preview->changed.items, preview->changed.count, item) {
         struct hm_record *record = *item;
         size_t end = hm_records_after(old, &record->scope, record->key);
-        bool replaces = hm_records_find(old, &record->scope, record->key) != NULL;
+        bool replaces = end > 0 && hm_name_equal(&old->items[end - 1]->scope, &record->scope) &&
+                        hm_bytes_equal(old->items[end - 1]->key, record->key);
         append_range(records, old, copied, replaces ? end - 1 : end);
         copied = end;
         if (record->index == PRESENT) {

@@ -184,6 +184,25 @@ static void compare_paths(struct hm_compared_sites *sites, const struct hm_compa
     }
 }
 
+/* Beyond the limit, differences are only counted, and alike new names have the same number. */
+static void list_differences(struct hm_compared_sites *sites, size_t subject_count,
+                             struct hm_text_map *opened)
+{
+    size_t *total = &sites->effects->totals[HM_SITE_EFFECT_CHANGED];
+    size_t last_count = 0;
+    for (size_t i = 0; i < subject_count; i++) {
+        const struct hm_compared_name *subject = sites->names.entries[i].value;
+        const size_t before = *total;
+        if (before >= HM_SITE_DIFFERENCES_MAX &&
+            hm_compared_names_are_new_and_alike(sites->names.entries[i - 1].value, subject)) {
+            *total += last_count;
+        } else {
+            compare_paths(sites, subject, opened);
+            last_count = *total - before;
+        }
+    }
+}
+
 static void check_deletion(struct hm_compared_sites *sites, const struct hm_compared_name *name)
 {
     if (hm_compared_name_loses_allowlist(name)) {
@@ -274,9 +293,7 @@ void hm_sites_compare(const struct hm_records *before, const struct hm_site_prev
     if (!hm_compared_sites_is_exhausted(&sites)) {
         sites.work = 0; /* the list of differences has its own limit */
     }
-    for (size_t i = 0; i < subject_count; i++) {
-        compare_paths(&sites, sites.names.entries[i].value, &opened);
-    }
+    list_differences(&sites, subject_count, &opened);
     if (hm_compared_sites_is_exhausted(&sites)) {
         (void)hm_compared_sites_report(&sites, HM_SITE_EFFECT_INCOMPLETE,
                                        &(struct hm_compared_name){0}, hm_bytes_of_text(""));
