@@ -504,8 +504,7 @@ static char without_headers;
 
 bool ngx_http_hivemind_apply_site_headers(ngx_http_request_t *r)
 {
-    if (ngx_http_get_module_ctx(r, ngx_http_hivemind_module) == &without_headers || r != r->main ||
-        !hm_table_has_rules(&ngx_hivemind_table)) {
+    if (r != r->main || !hm_table_has_rules(&ngx_hivemind_table)) {
         return true;
     }
     return ngx_http_hivemind_set_site_headers(r, ngx_hivemind_find_site(r->headers_in.server));

@@ -16,7 +16,8 @@
  * waiting or its body was being read. */
 enum ngx_hivemind_reason ngx_http_hivemind_check_target(ngx_http_request_t *r,
                                                         const struct ngx_hivemind_peer *peer);
-/* Applies `response_headers` in a header filter. Returns false if memory is exhausted. */
+/* Applies `response_headers` in a header filter. Returns false if memory is exhausted. A request
+ * that has a context of this module needs no call, because its site has no such headers. */
 bool ngx_http_hivemind_apply_site_headers(ngx_http_request_t *r);
 /* Looks up the rules of a service in the table. The result is valid until the next call. */
 const struct hm_site *ngx_http_hivemind_find_service(const struct hm_name *service);

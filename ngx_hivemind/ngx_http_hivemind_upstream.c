@@ -845,7 +845,11 @@ static ngx_int_t filter_response_headers(ngx_http_request_t *r)
     if (upstream && upstream->balances) {
         ngx_http_hivemind_adapt_response(r);
     }
-    return ngx_http_hivemind_apply_site_headers(r) ? next_header_filter(r) : NGX_ERROR;
+    if (ngx_http_get_module_ctx(r, ngx_http_hivemind_module) == NULL &&
+        !ngx_http_hivemind_apply_site_headers(r)) {
+        return NGX_ERROR;
+    }
+    return next_header_filter(r);
 }
 
 static ngx_int_t finish_configuration(ngx_conf_t *cf)
