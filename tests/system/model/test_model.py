@@ -12,7 +12,7 @@ from model_steps import ANNOUNCE_OPTIONS, IRRELEVANT_OPTIONS, read_scenario
 pytestmark = [pytest.mark.plain, pytest.mark.slow, pytest.mark.needs("root", "nginx", "nginx_module"),
               pytest.mark.namespaces("net", optional=True)]
 
-SEED = 1
+SEED = 2
 
 
 @functools.cache
