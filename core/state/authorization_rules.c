@@ -1,6 +1,7 @@
 /* The rules that change authorization records: as members come and go, and by `hivemind allow`. */
 #include "core/state/authorization_rules.h"
 
+#include "core/state/change_batch.h"
 #include "core/state/departure_rules.h"
 #include "core/state/join_token_rules.h"
 #include "core/state/name_list_rules.h"
@@ -8,8 +9,6 @@
 #include "core/wire/limits.h"
 
 #include <stdio.h>
-
-#define BATCH_MAX 256u /* maximum number of changes in one event */
 
 static const struct hm_authorization_record_path all_lites = {"all-lites"};
 
@@ -24,14 +23,8 @@ static const struct hm_record *find_record(const struct hm_view *view,
 void hm_authorization_put(struct hm_state *state, struct hm_authorization_record_path path,
                           const struct hm_authorization *authorization, struct hm_outcome *out)
 {
-    HM_LOCAL(hm_buf, bytes);
-    hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_authorization,
-                                                   .authorization = *authorization});
-    struct hm_bytes value = hm_buf_view(&bytes);
-    const struct hm_record *old = find_record(&state->view, &path);
-    if (!old || !hm_bytes_equal(old->value, value)) {
-        hm_state_emit_record(state, HM_SCOPE_PERMITS, hm_bytes_of_text(path.text), &value, out);
-    }
+    struct hm_message message = {.kind = HM_MSG_authorization, .authorization = *authorization};
+    hm_state_update_record(state, HM_SCOPE_PERMITS, hm_bytes_of_text(path.text), &message, out);
 }
 
 static void delete_record(struct hm_state *state, struct hm_authorization_record_path path,
@@ -256,55 +249,45 @@ void hm_authorization_revoke_lite(struct hm_state *state, const struct hm_name *
     hm_state_delete_name_list(state, hm_name_list_path(name), out);
 }
 
-/* Returns the change that stores, under the name of a lite client, the name list that applies to
- * the client now. The change has an empty key if the record is up to date. */
-static struct hm_change pin_name_list(const struct hm_view *view, const struct hm_lite *lite,
-                                      struct hm_arena *arena)
+/* Stores, under the name of a lite client, the name list that applies to the client now. */
+static void pin_name_list(const struct hm_view *view, const struct hm_lite *lite,
+                          struct hm_change_batch *batch)
 {
     HM_LOCAL(hm_buf, value);
     struct hm_authorization_record_path path = hm_name_list_path(&lite->name);
     struct hm_name_list list = {.names = hm_bytes_of_text(HM_NAMES_ANY)};
     bool is_restricted = hm_view_name_list_of(view, &lite->id, &lite->name, true, &list);
     if (hm_bytes_equal(list.names, hm_view_names(view, path))) {
-        return (struct hm_change){0};
+        return;
     }
     if (is_restricted) {
         hm_message_encode(&value, &HM_MSG(name_list, .holder = lite->name, .names = list.names));
+        hm_change_batch_put(batch, HM_SCOPE_PERMITS, hm_bytes_of_text(path.text),
+                            hm_buf_view(&value));
+    } else {
+        hm_change_batch_delete(batch, find_record(view, &path));
     }
-    return (struct hm_change){hm_name_of(HM_SCOPE_PERMITS),
-                              hm_arena_copy(arena, hm_bytes_of_text(path.text)), is_restricted,
-                              hm_arena_copy(arena, hm_buf_view(&value))};
 }
 
 /* Authorizes the registered lite clients one by one. Their changes share events, so that 10,000
  * records do not push all other events out of the ring. */
 static void authorize_registered_lites(struct hm_state *state, struct hm_outcome *out)
 {
-    HM_LOCAL(hm_arena, arena);
-    HM_AUTO_FREE struct hm_change *changes = hm_alloc(BATCH_MAX, sizeof *changes);
-    uint32_t count = 0;
+    HM_LOCAL(hm_change_batch, batch);
     struct hm_name name = {0};
     for (struct hm_lite lite; hm_view_next_lite(&state->view, &name, &lite);) {
         HM_LOCAL(hm_buf, value);
         struct hm_authorization_record_path path = hm_authorization_path("lite", &lite.name);
         hm_message_encode(&value, &HM_MSG(authorization, .name = lite.name,
                                           .key = {lite.id, hm_lite_key_bytes(&lite.key)}));
-        const struct hm_change both[] = {pin_name_list(&state->view, &lite, &arena),
-                                         {hm_name_of(HM_SCOPE_PERMITS),
-                                          hm_arena_copy(&arena, hm_bytes_of_text(path.text)), true,
-                                          hm_arena_copy(&arena, hm_buf_view(&value))}};
-        HM_EACH(both, HM_COUNT(both), change) {
-            changes[count] = *change;
-            if (change->key.size > 0) {
-                count++;
-            }
-            if (count == BATCH_MAX) {
-                hm_state_emit_changes(state, changes, count, out);
-                count = 0;
-            }
-        }
+        pin_name_list(&state->view, &lite, &batch);
+        hm_change_batch_put(&batch, HM_SCOPE_PERMITS, hm_bytes_of_text(path.text),
+                            hm_buf_view(&value));
     }
-    hm_state_emit_changes(state, changes, count, out);
+    hm_change_batch_emit(state, &batch, out);
+    if (batch.count > 0) {
+        out->index = state->view.index;
+    }
 }
 
 /* Gives a name to a lite client. Another lite client that has the name is removed, because

@@ -208,15 +208,12 @@ void hm_claims_list(const struct hm_claims *claims, struct hm_arena *arena,
 
 void hm_claims_fini(struct hm_claims *claims)
 {
-    for (size_t i = 0; i < claims->count; i++) {
-        clear_claims(&claims->hosts[i]);
-    }
+    HM_FREE_ALL(claims->hosts, claims->count, claimed, clear_claims(claimed));
     HM_EACH(claims->wanted, claims->wanted_count, one) {
         hm_bytes_free(one->claim.key);
         hm_free(one->hosts);
     }
     hm_free(claims->wanted);
-    hm_free(claims->hosts);
     hm_index_fini(&claims->by_host);
     hm_index_fini(&claims->by_key);
     *claims = (struct hm_claims){0};

@@ -18,13 +18,8 @@ static const struct hm_record *find_consumer(const struct hm_state *state, struc
 static void put_consumer(struct hm_state *state, struct hm_bytes key,
                          const struct hm_consumer *consumer, struct hm_outcome *out)
 {
-    HM_LOCAL(hm_buf, bytes);
-    hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_consumer, .consumer = *consumer});
-    struct hm_bytes value = hm_buf_view(&bytes);
-    const struct hm_record *record = find_consumer(state, key);
-    if (!record || !hm_bytes_equal(record->value, value)) {
-        hm_state_emit_record(state, HM_SCOPE_CONSUMERS, key, &value, out);
-    }
+    struct hm_message message = {.kind = HM_MSG_consumer, .consumer = *consumer};
+    hm_state_update_record(state, HM_SCOPE_CONSUMERS, key, &message, out);
 }
 
 /* Returns true if the consumer has failed and, unless `at` is NULL, has that IP address. */
@@ -101,13 +96,11 @@ void hm_state_forget_nginx(struct hm_state *state, const struct hm_name *name,
 /* Removes the oldest record of a failed consumer if there are more than FAILED_MAX. */
 static void trim_failed_consumers(struct hm_state *state, struct hm_outcome *out)
 {
-    const struct hm_records *records = &state->view.records;
-    struct hm_name scope = hm_name_of(HM_SCOPE_CONSUMERS);
+    struct hm_range all = hm_records_range(&state->view.records, HM_SCOPE_CONSUMERS);
     const struct hm_record *first = NULL;
     size_t count = 0;
-    for (size_t i = hm_records_after(records, &scope, (struct hm_bytes){0});
-         i < records->count && hm_name_equal(&records->items[i]->scope, &scope); i++) {
-        const struct hm_record *record = records->items[i];
+    for (size_t i = all.first; i < all.end; i++) {
+        const struct hm_record *record = state->view.records.items[i];
         if (is_failed(record, NULL) && !is_last_nginx(state, record)) {
             count++;
             if (!first || record->index <= first->index) {
@@ -170,8 +163,7 @@ void hm_state_write_consumer(struct hm_state *state, const struct hm_member *mem
     } else {
         HM_LOCAL(hm_arena, arena);
         struct hm_authorization authorization;
-        struct hm_id its = hm_key_id_in(&member->id);
-        if (hm_authorization_of_key(&state->view, &its, &arena, &authorization)) {
+        if (hm_authorization_of_key(&state->view, &member->id, &arena, &authorization)) {
             authorization.name = name;
             authorization.addr = member->addr;
             hm_state_forget_consumer(state, &authorization, out);

@@ -16,17 +16,10 @@
 static void put_departure(struct hm_state *state, const struct hm_departure *departure,
                           struct hm_outcome *out)
 {
-    HM_LOCAL(hm_buf, encoded);
-    hm_message_encode(&encoded, &HM_MSG(departure_record, .departure = *departure));
-    const struct hm_bytes value = hm_buf_view(&encoded);
-    const struct hm_record *known =
-        hm_records_of_host(&state->view.records, HM_SCOPE_DEPARTED, &departure->id);
-    if (!known || !hm_bytes_equal(known->value, value)) {
-        uint64_t index = out->index;
-        hm_state_emit_record(state, HM_SCOPE_DEPARTED, hm_bytes_of_text(HM_ID_TEXT(&departure->id)),
-                             &value, out);
-        out->index = index;
-    }
+    uint64_t index = out->index;
+    hm_state_update_record(state, HM_SCOPE_DEPARTED, hm_bytes_of_text(HM_ID_TEXT(&departure->id)),
+                           &HM_MSG(departure_record, .departure = *departure), out);
+    out->index = index;
 }
 
 static void delete_departure(struct hm_state *state, const struct hm_id *id, struct hm_outcome *out)

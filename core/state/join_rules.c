@@ -160,7 +160,6 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
     const struct hm_member *holder = hm_members_find_name(members, &requester->name);
     const struct hm_member *neighbor = hm_members_find_addr(members, &requester->addr);
     struct hm_lite lite;
-    char text[HM_ADDR_TEXT_BYTES];
     if (request->cluster && request->cluster != state->view.cluster) {
         hm_state_refuse(out, HM_WRONG_CLUSTER,
                         "node %s belongs to cluster %016llx, but this is cluster %016llx",
@@ -188,13 +187,13 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
                         requester->name.text);
     } else if (holder && !hm_id_equal(&holder->id, &requester->id)) {
         hm_state_refuse(out, HM_NAME_TAKEN, "name %s is in use by the member at %s",
-                        requester->name.text, hm_addr_format(&holder->addr, text));
+                        requester->name.text, HM_ADDR_TEXT(&holder->addr));
     } else if (hm_view_lite(&state->view, &requester->name, &lite)) {
         hm_state_refuse(out, HM_NAME_TAKEN, "name %s is in use by the lite client at %s",
-                        requester->name.text, hm_addr_format(&lite.addr, text));
+                        requester->name.text, HM_ADDR_TEXT(&lite.addr));
     } else if (neighbor && !hm_id_equal(&neighbor->id, &requester->id)) {
         hm_state_refuse(out, HM_EXISTS, "address %s is in use by member %s",
-                        hm_addr_format(&requester->addr, text), neighbor->name.text);
+                        HM_ADDR_TEXT(&requester->addr), neighbor->name.text);
     } else if (hm_members_find(members, &requester->id)) {
         decide_rejoin(state, hm_members_find(members, &requester->id), requester, out);
     } else {

@@ -77,11 +77,10 @@ static bool is_beyond_limits(const struct hm_state *state, const struct hm_reque
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_authorization authorization;
-    struct hm_id key = hm_key_id_in(&request->lite.id);
     return (request->lite.lease_ms > HM_LEASE_MS_MAX ||
             !hm_host_config_fits_lite(request->state.config) ||
             !hm_version_can_rise(&request->state.version, state->time_ms) ||
-            hm_authorization_of_key(&state->view, &key, &arena, &authorization));
+            hm_authorization_of_key(&state->view, &request->lite.id, &arena, &authorization));
 }
 
 void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *request,

@@ -281,12 +281,9 @@ void hm_members_fini(struct hm_members *members)
     for (size_t i = 0; i < members->count; i++) {
         drop_roles(members, (struct hm_members_slot *)members->items[i]);
     }
-    for (size_t i = 0; i < members->roles_count; i++) {
-        hm_free(members->roles[i].list);
-    }
+    HM_FREE_ALL(members->roles, members->roles_count, shared, hm_free(shared->list));
     HM_FREE_ALL(members->chunks, members->chunk_count, chunk, hm_free(*chunk));
     hm_free(members->items);
-    hm_free(members->roles);
     hm_index_fini(&members->by_name);
     hm_index_fini(&members->by_addr);
     hm_rings_fini(&members->rings);

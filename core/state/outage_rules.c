@@ -78,23 +78,11 @@ static size_t count_records(const struct hm_state *state, const char *scope)
     return all.end - all.first;
 }
 
-/* Returns a config without services if the host has no valid config. */
-static struct hm_host_config read_config(const struct hm_state *state, const struct hm_id *host,
-                                         struct hm_arena *arena)
-{
-    struct hm_host_state committed;
-    struct hm_host_config config = {0};
-    if (hm_view_host(&state->view, host, arena, &committed)) {
-        (void)hm_shares_read_config(committed.config, arena, &config);
-    }
-    return config;
-}
-
 void hm_outage_rules_fail_host(struct hm_state *state, const struct hm_id *host,
                                const struct hm_name *name, struct hm_outcome *out)
 {
     HM_LOCAL(hm_change_batch, batch);
-    struct hm_host_config config = read_config(state, host, &batch.arena);
+    struct hm_host_config config = hm_shares_read_host(state, host, &batch.arena);
     /* A recovery has the log time of the backup, which can be more than a day old. */
     bool is_recovery = state->survivor_feature != 0;
     uint64_t until_ms = is_recovery ? 0 : state->time_ms + HM_LOST_SERVICE_MS;
@@ -132,7 +120,7 @@ void hm_outage_rules_apply_config(struct hm_state *state, const struct hm_id *ho
         return;
     }
     HM_LOCAL(hm_change_batch, batch);
-    struct hm_host_config config = read_config(state, host, &batch.arena);
+    struct hm_host_config config = hm_shares_read_host(state, host, &batch.arena);
     HM_EACH(config.services, config.services_count, service) {
         update_deployed(state, &service->name, &batch);
         hm_change_batch_delete(&batch, find_service(state, HM_SCOPE_LOST_SERVICES, &service->name));

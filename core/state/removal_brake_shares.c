@@ -208,8 +208,8 @@ static uint32_t find_failure(const struct hm_shares *shares, const struct hm_id 
                          hm_id_equal(&shares->failures[slot].id, id));
 }
 
-static struct hm_host_config read_host(const struct hm_state *state, const struct hm_id *id,
-                                       struct hm_arena *arena)
+struct hm_host_config hm_shares_read_host(const struct hm_state *state, const struct hm_id *id,
+                                          struct hm_arena *arena)
 {
     return read_record(hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, id), arena);
 }
@@ -217,14 +217,14 @@ static struct hm_host_config read_host(const struct hm_state *state, const struc
 static void count_as_other(struct hm_state *state, const struct hm_id *id, bool is_added)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_host_config config = read_host(state, id, &arena);
+    struct hm_host_config config = hm_shares_read_host(state, id, &arena);
     count_instances(state->shares, &config, is_added);
 }
 
 void hm_shares_count_host(struct hm_state *state, const struct hm_id *id, bool is_added)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_host_config config = read_host(state, id, &arena);
+    struct hm_host_config config = hm_shares_read_host(state, id, &arena);
     count_provider(state->shares, &config, is_added);
     if (find_failure(state->shares, id) == HM_INDEX_END) {
         count_instances(state->shares, &config, is_added);

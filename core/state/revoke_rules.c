@@ -24,46 +24,31 @@ static void report_fini(struct report *report)
 }
 
 /* Adds a node that is about to be removed to the report. */
-static void note_node(const struct hm_view *view, const struct hm_name *name, struct report *report)
+static void note_node(const struct hm_state *state, const struct hm_name *name,
+                      struct report *report)
 {
-    const struct hm_member *member = hm_members_find_name(&view->members, name);
+    const struct hm_member *member = hm_members_find_name(&state->view.members, name);
     struct hm_lite lite = {0};
-    struct hm_host_state host;
-    struct hm_host_config config;
     if (report->result.node_total++ < NAMED_MAX) {
         report->nodes[report->result.nodes_count++].name = *name;
     }
-    (void)hm_view_lite(view, name, &lite);
-    if (hm_view_host(view, member ? &member->id : &lite.id, &report->arena, &host) &&
-        hm_shares_read_config(host.config, &report->arena, &config)) {
-        HM_EACH(config.services, config.services_count, service) {
-            if (!HM_FIND(report->withdrawn, report->withdrawn_count, known,
-                         hm_name_equal_nocase(known, &service->name))) {
-                HM_APPEND(report->withdrawn, report->withdrawn_count) = service->name;
-            }
+    (void)hm_view_lite(&state->view, name, &lite);
+    struct hm_host_config config =
+        hm_shares_read_host(state, member ? &member->id : &lite.id, &report->arena);
+    HM_EACH(config.services, config.services_count, service) {
+        if (!HM_FIND(report->withdrawn, report->withdrawn_count, known,
+                     hm_name_equal_nocase(known, &service->name))) {
+            HM_APPEND(report->withdrawn, report->withdrawn_count) = service->name;
         }
     }
 }
 
 /* Reports the withdrawn services that no remaining host has. */
-static void list_lost_services(const struct hm_view *view, struct report *report)
+static void list_lost_services(const struct hm_state *state, struct report *report)
 {
-    HM_LOCAL(hm_arena, arena);
-    struct hm_range hosts = hm_records_range(&view->records, HM_SCOPE_HOSTS);
-    for (size_t i = hosts.first; i < hosts.end && report->withdrawn_count; i++) {
-        struct hm_message push;
-        struct hm_host_config config;
-        if (hm_message_decode_only(view->records.items[i]->value, HM_MSG_push, &arena, &push) ==
-                HM_OK &&
-            hm_shares_read_config(push.push.state.config, &arena, &config)) {
-            HM_FILTER(report->withdrawn, report->withdrawn_count, name,
-                      !HM_FIND(config.services, config.services_count, service,
-                               hm_name_equal_nocase(name, &service->name)));
-        }
-        hm_arena_clear(&arena);
-    }
     HM_EACH(report->withdrawn, report->withdrawn_count, name) {
-        if (hm_name_is_service(name) && report->result.service_total++ < NAMED_MAX) {
+        if (hm_name_is_service(name) && hm_shares_count_providers(state, name) == 0 &&
+            report->result.service_total++ < NAMED_MAX) {
             report->services[report->result.services_count++].name = *name;
         }
     }
@@ -134,10 +119,10 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name, b
                               &machine)) {
         return;
     }
-    note_node(&state->view, &machine.name, report);
+    note_node(state, &machine.name, report);
     if (!hm_id_is_none(&machine.nginx.id)) {
         struct hm_name nginx = hm_authorization_nginx_of(&machine.name);
-        note_node(&state->view, &nginx, report);
+        note_node(state, &nginx, report);
     }
     note_roles(&machine, report);
     hm_authorization_remove_key(state, machine.key.id, HM_KEY_DENIED, out);
@@ -163,14 +148,14 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
     if (hm_id_matches_key(&state->origin, &authorization.key.id)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "cannot revoke %s: it is the leader", name->text);
     } else if (hm_authorization_knows_lite(view, name)) {
-        note_node(view, name, report);
+        note_node(state, name, report);
         report->result.is_lite = true;
         report->result.allows_all_lites = hm_authorization_allows_all_lites(view);
         hm_authorization_revoke_lite(state, name, out);
         hm_departure_rules_dismiss(state, name, out);
     } else if (is_bound && !hm_authorization_get(view, hm_authorization_path("node", name),
                                                  &report->arena, &machine)) {
-        note_node(view, name, report); /* the name refers only to a machine's nginx key */
+        note_node(state, name, report); /* the name refers only to a machine's nginx key */
         note_roles(&authorization, report);
         hm_authorization_remove_key(state, authorization.key.id, HM_KEY_DENIED, out);
         hm_departure_rules_dismiss(state, name, out);
@@ -246,7 +231,7 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
     expose_roles(state, request, &report, out);
     report.result.held_roles = report.held.items;
     report.result.held_roles_count = report.held.count;
-    list_lost_services(&state->view, &report);
+    list_lost_services(state, &report);
     if (changes_trusted_nodes(&report.result)) {
         hm_authorization_notify_members(state, &report.nodes[0].name, "is revoked", out);
     }

@@ -66,8 +66,7 @@ static void raise_feature(struct hm_state *state)
         lowest = UINT32_MAX;
     }
     for (size_t i = 0; i < members->count && lowest > state->feature; i++) {
-        uint32_t feature = members->items[i]->feature;
-        lowest = hm_min(feature, lowest);
+        lowest = hm_min(members->items[i]->feature, lowest);
     }
     state->feature = hm_max(lowest, state->feature);
 }
@@ -161,6 +160,18 @@ void hm_state_put_record(struct hm_state *state, const char *scope, struct hm_by
     hm_message_encode(&bytes, message);
     struct hm_bytes value = hm_buf_view(&bytes);
     hm_state_emit_record(state, scope, key, &value, out);
+}
+
+void hm_state_update_record(struct hm_state *state, const char *scope, struct hm_bytes key,
+                            const struct hm_message *message, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_buf, bytes);
+    hm_message_encode(&bytes, message);
+    struct hm_bytes value = hm_buf_view(&bytes);
+    const struct hm_record *old = hm_records_of(&state->view.records, scope, key);
+    if (!old || !hm_bytes_equal(old->value, value)) {
+        hm_state_emit_record(state, scope, key, &value, out);
+    }
 }
 
 /* ---- requests ---- */
@@ -259,8 +270,7 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
     state->first_of_request = state->view.index + 1;
     state->sessions = entry->sessions;
     if (hm_message_decode_first(entry->request, &arena, &message) != HM_OK) {
-        out->status = HM_BAD_BYTES;
-        snprintf(out->reason, sizeof out->reason, "the request is malformed");
+        hm_state_refuse(out, HM_BAD_BYTES, "the request is malformed");
     } else if (is_of_revoked(state, message.kind)) {
         hm_state_refuse(out, HM_REMOVED, "the requesting node was revoked");
     } else {

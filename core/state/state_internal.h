@@ -60,6 +60,9 @@ void hm_state_emit_record(struct hm_state *state, const char *scope, struct hm_b
 /* Emits the change of a record whose new value is the encoding of `message`. */
 void hm_state_put_record(struct hm_state *state, const char *scope, struct hm_bytes key,
                          const struct hm_message *message, struct hm_outcome *out);
+/* Like hm_state_put_record, but emits nothing if the record already has that value. */
+void hm_state_update_record(struct hm_state *state, const char *scope, struct hm_bytes key,
+                            const struct hm_message *message, struct hm_outcome *out);
 
 /* ---- vhost_grants.c ---- */
 
@@ -248,6 +251,9 @@ void hm_shares_free(struct hm_state *state);
 /* Decodes a host config into `arena`. Returns false if this release cannot decode it. */
 bool hm_shares_read_config(struct hm_bytes config, struct hm_arena *arena,
                            struct hm_host_config *out);
+/* Decodes the committed config of a host. A missing or invalid config has no services. */
+struct hm_host_config hm_shares_read_host(const struct hm_state *state, const struct hm_id *id,
+                                          struct hm_arena *arena);
 bool hm_shares_read_recent_failure(const struct hm_recent_failure *recent_failures,
                                    struct hm_arena *arena, struct hm_failed_host *out);
 

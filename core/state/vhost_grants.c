@@ -173,10 +173,8 @@ static void add_refusal(struct hm_refusals *refusals, const struct hm_claim_refu
                         const char *reason, struct hm_arena *arena)
 {
     struct hm_claim_refusal *added = &refusals->refusals[refusals->refusals_count++];
-    char *copy = hm_arena_alloc(arena, HM_REASON_BYTES, 1);
-    snprintf(copy, HM_REASON_BYTES, "%s", reason);
     *added = *refusal;
-    added->reason = hm_bytes_of_text(copy);
+    added->reason = hm_arena_copy(arena, hm_bytes_of_text(reason));
 }
 
 void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
@@ -218,9 +216,7 @@ void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
         }
     }
     if (refusals->refusals_count) {
-        hm_buf_clear(&state->outcome_data);
-        hm_message_encode(&state->outcome_data, &message);
-        out->data = hm_buf_view(&state->outcome_data);
+        hm_state_set_result(state, &message, out);
     }
 }
 
@@ -363,11 +359,9 @@ static bool is_refused(const struct hm_state *state, const struct hm_allowed_vho
     if (!record) {
         return !hm_state_allows_vhost(allowed, claim->key);
     }
-    if (record->value.size >= sizeof owner.text) {
+    if (!hm_name_set(&owner, (const char *)record->value.data, record->value.size)) {
         return true; /* the value is too long to be a service name */
     }
-    memcpy(owner.text, record->value.data, record->value.size);
-    owner.size = (uint8_t)record->value.size;
     return !hm_name_equal(&owner, &claim->owner) &&
            hm_claims_held(&state->claims, claim->key, &owner);
 }

@@ -56,7 +56,7 @@ static void end_reservation(struct hm_state *state, struct hm_bytes key, struct 
 
 struct candidate {
     uint64_t granted;
-    struct hm_bytes key; /* owned */
+    struct hm_bytes key;
 };
 
 static int latest_first(const void *left, const void *right)
@@ -77,22 +77,20 @@ void hm_state_evict_reservations(struct hm_state *state, size_t more, struct hm_
     if (count + more <= RESERVED_MAX) {
         return;
     }
-    HM_AUTO_FREE struct candidate *all = hm_alloc(count, sizeof *all);
+    HM_LOCAL(hm_arena, arena);
+    struct candidate *all = hm_arena_alloc(&arena, count, sizeof *all);
     for (size_t i = 0; i < count; i++) {
         const struct hm_record *record = records->items[range.first + i];
         /* A malformed record is evicted first. */
         struct hm_vacant_vhost reserved = {.granted = UINT64_MAX};
         (void)hm_view_read_reserved(record->value, &reserved);
-        all[i] = (struct candidate){reserved.granted, hm_bytes_copy(record->key)};
+        all[i] = (struct candidate){reserved.granted, hm_arena_copy(&arena, record->key)};
     }
     HM_SORT(all, count, latest_first);
     size_t too_many = count + more - RESERVED_MAX;
     size_t going = hm_max(too_many, EVICTION_BATCH);
-    for (size_t i = 0; i < count; i++) {
-        if (i < going) {
-            end_reservation(state, all[i].key, out);
-        }
-        hm_bytes_free(all[i].key);
+    for (size_t i = 0; i < count && i < going; i++) {
+        end_reservation(state, all[i].key, out);
     }
 }
 

@@ -152,19 +152,13 @@ bool hm_view_host_address(const struct hm_view *view, const struct hm_id *host,
 
 bool hm_view_read_reserved(struct hm_bytes value, struct hm_vacant_vhost *out)
 {
-    HM_LOCAL(hm_arena, arena);
-    struct hm_message message;
-    if (hm_message_decode_only(value, HM_MSG_vacant_vhost, &arena, &message) == HM_OK) {
-        *out = message.vacant_vhost;
-        return true;
-    }
-    return false;
+    const struct hm_record record = {.value = value};
+    return READ(&record, vacant_vhost, out);
 }
 
 bool hm_view_reserved(const struct hm_view *view, struct hm_bytes key, struct hm_vacant_vhost *out)
 {
-    const struct hm_record *record = hm_records_of(&view->records, HM_SCOPE_RESERVED, key);
-    return record && hm_view_read_reserved(record->value, out);
+    return READ(hm_records_of(&view->records, HM_SCOPE_RESERVED, key), vacant_vhost, out);
 }
 
 uint64_t hm_view_reserved_until(const struct hm_view *view)
@@ -274,9 +268,7 @@ enum hm_status hm_view_apply_event(struct hm_view *view, const struct hm_event *
     /* The two feeds arrive independently, so any of these numbers may be higher already. */
     view->index = hm_max(event->index, view->index);
     view->time_ms = hm_max(event->time_ms, view->time_ms);
-    if (event->members_position > view->members_position) {
-        view->members_position = event->members_position;
-    }
+    view->members_position = hm_max(event->members_position, view->members_position);
     if (event->state_position > view->state_position) {
         view->state_position = event->state_position;
         view->state_epoch = event->epoch;
