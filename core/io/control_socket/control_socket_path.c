@@ -97,18 +97,16 @@ int hm_control_listen(const char *path, struct hm_buf *error)
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     mode_t before = umask(0117);
     bool bound = fd >= 0 && bind(fd, (struct sockaddr *)&name, sizeof name) == 0;
-    int why = errno;
     umask(before);
     if (bound) {
         give_to_group(path);
         if (listen(fd, SOMAXCONN) == 0) {
             return fd;
         }
-        why = errno;
     }
     hm_close(fd);
     hm_buf_printf(error,
                   "cannot create the control socket %s: %s; set `socket` to a different path", path,
-                  strerror(why));
+                  strerror(errno));
     return -1;
 }

@@ -372,15 +372,6 @@ static void check_for_better_address(struct hm_address_monitor *monitor)
     }
 }
 
-static void stop_with_error(struct hm_address_monitor *monitor, enum hm_status status,
-                            struct hm_buf *error)
-{
-    hm_put_u8(error, 0);
-    monitor->stopping = true;
-    monitor->config.events.stopped(monitor->config.events.context, status,
-                                   (const char *)error->data);
-}
-
 static void on_check_timer(void *user)
 {
     struct hm_address_monitor *monitor = user;
@@ -396,7 +387,8 @@ static void on_check_timer(void *user)
         status = choose_first_address(monitor, &error);
     }
     if (status != HM_OK) {
-        stop_with_error(monitor, status, &error);
+        monitor->stopping = true;
+        monitor->config.events.stopped(monitor->config.events.context, status, hm_buf_text(&error));
     } else if (!monitor->moving) {
         hm_ms now = uv_now(monitor->loop);
         if (monitor->routes && (!monitor->ready || *monitor->why) &&
@@ -515,14 +507,13 @@ enum hm_status hm_address_monitor_open(uv_loop_t *loop,
 
 void hm_address_monitor_stop(struct hm_address_monitor *monitor)
 {
-    bool moving = monitor->moving;
     if (monitor->stopping) {
         return;
     }
     monitor->stopping = true;
     if (!monitor->daemon) {
         monitor->config.events.stopped(monitor->config.events.context, HM_OK, "");
-    } else if (!moving) {
+    } else if (!monitor->moving) {
         hm_daemon_stop(monitor->daemon);
     }
 }

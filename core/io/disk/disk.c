@@ -88,9 +88,9 @@ static struct batch *pop_batch(struct queue *queue)
 
 /* ---- in the thread ---- */
 
-static enum hm_status status_of(int error)
+static enum hm_status status_of_errno(void)
 {
-    switch (error) {
+    switch (errno) {
     case ENOSPC:
     case EDQUOT:
     case EFBIG:
@@ -100,11 +100,6 @@ static enum hm_status status_of(int error)
     default:
         return HM_IO;
     }
-}
-
-static enum hm_status record_failure(void)
-{
-    return status_of(errno);
 }
 
 static void close_file(struct hm_disk *disk)
@@ -146,7 +141,7 @@ static enum hm_status write_at(int fd, const uint8_t *data, size_t size, uint64_
             continue;
         }
         if (done <= 0) {
-            return done < 0 ? record_failure() : HM_IO;
+            return done < 0 ? status_of_errno() : HM_IO;
         }
         data += done;
         size -= (size_t)done;
@@ -163,12 +158,12 @@ static enum hm_status allocate_file(struct hm_disk *disk, const struct hm_disk_o
                                          file */
     int fd = openat(disk->directory, op->file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) {
-        return record_failure();
+        return status_of_errno();
     }
     hm_disk_inherit_owner(disk->directory, fd);
     enum hm_status status = HM_OK;
     if (op->size > 0 && fallocate(fd, 0, 0, (off_t)op->size) != 0 && errno != EOPNOTSUPP) {
-        status = record_failure();
+        status = status_of_errno();
     }
     for (uint64_t at = 0; status == HM_OK && at < op->size;) {
         size_t size = op->size - at < ZERO_BYTES ? (size_t)(op->size - at) : ZERO_BYTES;
@@ -180,7 +175,7 @@ static enum hm_status allocate_file(struct hm_disk *disk, const struct hm_disk_o
         at += size;
     }
     if (status == HM_OK && (fsync(fd) != 0 || fsync(disk->directory) != 0)) {
-        status = record_failure();
+        status = status_of_errno();
     }
     close(fd);
     if (status != HM_OK) {
@@ -226,21 +221,21 @@ static enum hm_status replace_file(struct hm_disk *disk, const struct hm_disk_op
     close_file_if_open(disk, op->file);
     int fd = open_temporary(disk, temporary);
     if (fd < 0) {
-        return record_failure();
+        return status_of_errno();
     }
     enum hm_status status = write_at(fd, op->bytes.data, op->bytes.size, 0);
     if (status == HM_OK && (ftruncate(fd, (off_t)op->bytes.size) != 0 || fsync(fd) != 0)) {
-        status = record_failure();
+        status = status_of_errno();
     }
     if (status == HM_OK) {
         /* Change the owner only after the old content, which may have been root's, is gone. */
         hm_disk_inherit_owner(disk->directory, fd);
     }
     if (close(fd) != 0 && status == HM_OK) {
-        status = record_failure();
+        status = status_of_errno();
     }
     if (status == HM_OK && !exchange_file(disk, temporary, op)) {
-        status = record_failure();
+        status = status_of_errno();
     }
     if (status != HM_OK && op->bytes.size > HM_DISK_SPARE_BYTES_MAX) {
         unlinkat(disk->directory, temporary, 0);
@@ -254,7 +249,7 @@ static enum hm_status rename_file(struct hm_disk *disk, const struct hm_disk_op 
     close_file_if_open(disk, op->to);
     if (renameat(disk->directory, op->file, disk->directory, op->to) != 0 ||
         fsync(disk->directory) != 0) {
-        return record_failure();
+        return status_of_errno();
     }
     return HM_OK;
 }
@@ -264,7 +259,7 @@ static enum hm_status sync_file(struct hm_disk *disk, const struct hm_disk_op *o
     int fd = open_file(disk, op->file);
     uint64_t start = uv_hrtime();
     if (fd < 0 || fdatasync(fd) != 0) {
-        return record_failure();
+        return status_of_errno();
     }
     uint64_t took = uv_hrtime() - start;
     *ns = hm_max(took, *ns);
@@ -279,7 +274,8 @@ static enum hm_status do_op(struct hm_disk *disk, const struct hm_disk_op *op, u
         return allocate_file(disk, op);
     case HM_DISK_WRITE:
         fd = open_file(disk, op->file);
-        return fd < 0 ? record_failure() : write_at(fd, op->bytes.data, op->bytes.size, op->offset);
+        return fd < 0 ? status_of_errno()
+                      : write_at(fd, op->bytes.data, op->bytes.size, op->offset);
     case HM_DISK_SYNC:
         return sync_file(disk, op, sync_ns);
     case HM_DISK_REPLACE:
@@ -289,9 +285,9 @@ static enum hm_status do_op(struct hm_disk *disk, const struct hm_disk_op *op, u
     case HM_DISK_REMOVE:
         close_file_if_open(disk, op->file);
         if (unlinkat(disk->directory, op->file, 0) != 0) {
-            return errno == ENOENT ? HM_OK : record_failure();
+            return errno == ENOENT ? HM_OK : status_of_errno();
         }
-        return fsync(disk->directory) != 0 ? record_failure() : HM_OK;
+        return fsync(disk->directory) != 0 ? status_of_errno() : HM_OK;
     }
     HM_ASSERT(op->kind <= HM_DISK_REMOVE);
     return HM_IO;
@@ -368,7 +364,7 @@ enum hm_status hm_disk_run_ops(const char *directory, const struct hm_disk_op *o
     struct hm_disk disk = {.directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
     struct batch batch = {.count = count, .ops = ops};
     if (disk.directory < 0) {
-        return record_failure();
+        return status_of_errno();
     }
     do_batch(&disk, &batch);
     close_file(&disk);

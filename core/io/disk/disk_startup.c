@@ -226,20 +226,17 @@ enum hm_status hm_disk_lock(const char *directory, int *lock, struct hm_buf *err
     if (status != HM_OK) {
         return status;
     }
-    int at = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    HM_AUTO_CLOSE int at = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (at < 0) {
         return explain_error(error, "open the data directory", directory, errno);
     }
     int fd = open_lock(at);
-    int why = errno;
     if (fd < 0) {
-        close(at);
-        return explain_error(error, "write to the data directory", directory, why);
+        return explain_error(error, "write to the data directory", directory, errno);
     }
     char text[32] = {0};
     if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        why = errno;
-        close(at);
+        int why = errno;
         if (why != EWOULDBLOCK) {
             close(fd);
             hm_buf_printf(error,
@@ -263,21 +260,18 @@ enum hm_status hm_disk_lock(const char *directory, int *lock, struct hm_buf *err
         (void)!pwrite(fd, text, (size_t)size, 0);
         hm_disk_inherit_owner(at, fd);
     }
-    close(at);
     *lock = fd;
     return HM_OK;
 }
 
 /* Reads the first `size` bytes of a file, after fsync: the process that wrote the file may have
  * been killed before it synced, and the node must not rely on data that a power cut could still
- * undo. False with errno. */
-static bool read_file(int at, const char *name, uint8_t *into, size_t size)
+ * undo. `at` is the open directory with the path `directory`. */
+static enum hm_status read_file(int at, const char *directory, const char *name, uint8_t *into,
+                                size_t size, struct hm_buf *error)
 {
-    int fd = openat(at, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    if (fd < 0) {
-        return false;
-    }
-    bool ok = fsync(fd) == 0;
+    HM_AUTO_CLOSE int fd = openat(at, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    bool ok = fd >= 0 && fsync(fd) == 0;
     for (size_t done = 0; ok && done < size;) {
         ssize_t got = read(fd, into + done, size - done);
         if (got < 0 && errno == EINTR) {
@@ -291,8 +285,12 @@ static bool read_file(int at, const char *name, uint8_t *into, size_t size)
             done += (size_t)got;
         }
     }
-    hm_close(fd);
-    return ok;
+    if (ok) {
+        return HM_OK;
+    }
+    int why = errno;
+    hm_buf_printf(error, "in %s: ", directory);
+    return explain_error(error, "read", name, why);
 }
 
 /* ---- files that are read on demand ---- */
@@ -307,12 +305,7 @@ static enum hm_status read_source(void *context, const char *file, uint8_t *into
                                   struct hm_buf *error)
 {
     struct source *source = context;
-    if (read_file(source->directory, file, into, size)) {
-        return HM_OK;
-    }
-    int why = errno;
-    hm_buf_printf(error, "in %s: ", source->path);
-    return explain_error(error, "read", file, why);
+    return read_file(source->directory, source->path, file, into, size, error);
 }
 
 static struct source *open_source(int directory, const char *path)
@@ -376,12 +369,7 @@ static enum hm_status load_file(DIR *listing, const char *directory, size_t size
     }
     uint8_t *into = hm_resize(NULL, size, 1);
     file->content.data = into;
-    if (!read_file(dirfd(listing), file->name, into, size)) {
-        int why = errno;
-        hm_buf_printf(error, "in %s: ", directory);
-        return explain_error(error, "read", file->name, why);
-    }
-    return HM_OK;
+    return read_file(dirfd(listing), directory, file->name, into, size, error);
 }
 
 enum hm_status hm_disk_load(const char *directory, struct hm_disk_file **files, size_t *count,
@@ -509,25 +497,22 @@ static bool move_all(int from, int to)
 enum hm_status hm_disk_quarantine(const char *directory, struct hm_buf *where, struct hm_buf *error)
 {
     char name[32] = "";
-    enum hm_status status = HM_OK;
     HM_AUTO_CLOSE int from = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int to = from >= 0 ? make_quarantine_directory(from, name) : -1;
+    HM_AUTO_CLOSE int to = from >= 0 ? make_quarantine_directory(from, name) : -1;
     if (to < 0) {
-        status = explain_error(error, "create a directory in", directory, errno);
-    } else {
-        struct stat above;
-        if (geteuid() == 0 && fstat(from, &above) == 0) {
-            (void)!fchown(to, above.st_uid, above.st_gid);
-        }
-        /* Remove an older rejoin file, so that the current identity replaces it. */
-        if (faccessat(from, "identity", F_OK, 0) == 0) {
-            unlinkat(from, HM_NODE_REJOIN_FILE, 0);
-        }
-        if (!move_all(from, to)) {
-            status = explain_error(error, "quarantine the control data in", directory, errno);
-        }
-        hm_buf_printf(where, "%s/%s", directory, name);
-        close(to);
+        return explain_error(error, "create a directory in", directory, errno);
     }
-    return status;
+    struct stat above;
+    if (geteuid() == 0 && fstat(from, &above) == 0) {
+        (void)!fchown(to, above.st_uid, above.st_gid);
+    }
+    /* Remove an older rejoin file, so that the current identity replaces it. */
+    if (faccessat(from, "identity", F_OK, 0) == 0) {
+        unlinkat(from, HM_NODE_REJOIN_FILE, 0);
+    }
+    hm_buf_printf(where, "%s/%s", directory, name);
+    if (!move_all(from, to)) {
+        return explain_error(error, "quarantine the control data in", directory, errno);
+    }
+    return HM_OK;
 }

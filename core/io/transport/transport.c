@@ -49,11 +49,8 @@ void hm_stream_options(const struct hm_transport *transport, int fd, int idle_s)
 
 static void reschedule_timer(struct hm_transport *transport)
 {
-    hm_ms out = hm_out_deadline(transport);
-    hm_ms in = hm_in_deadline(transport);
-    hm_ms check = hm_port_unreachable_deadline(transport);
-    hm_ms next = hm_min(out, in);
-    next = hm_min(check, next);
+    hm_ms next = hm_min(hm_out_deadline(transport), hm_in_deadline(transport));
+    next = hm_min(hm_port_unreachable_deadline(transport), next);
     hm_ms now = hm_transport_now(transport);
     transport->timing_changed = false;
     hm_ms delay_ms = next > now ? next - now : 0;
