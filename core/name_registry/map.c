@@ -45,23 +45,16 @@ struct position {
 /* Finds a name or its insertion point. Between two blocks, prefers the end of the first. */
 static struct position find_position(const struct names_map *map, struct hm_bytes name)
 {
-    struct position position = {0};
-    size_t end = map->blocks_count;
-    while (end - position.block > 1) { /* find the last block whose first name is <= `name` */
-        size_t middle = position.block + (end - position.block) / 2;
-        bool behind = hm_bytes_compare(names_name(map->blocks[middle]->names[0]), name) > 0;
-        *(behind ? &end : &position.block) = middle;
+    if (map->blocks_count == 0) {
+        return (struct position){0};
     }
-    const struct names_block *block = map->blocks_count ? map->blocks[position.block] : NULL;
-    for (end = block ? block->count : 0; position.at < end;) {
-        size_t middle = position.at + (end - position.at) / 2;
-        int order = hm_bytes_compare(names_name(block->names[middle]), name);
-        if (order == 0) {
-            return (struct position){position.block, middle, block->names[middle]};
-        }
-        *(order < 0 ? &position.at : &end) = order < 0 ? middle + 1 : middle;
-    }
-    return position;
+    /* Find the last block whose first name is <= `name`, or else the first block. */
+    size_t index = HM_SEARCH(map->blocks_count - 1, i,
+                             hm_bytes_compare(names_name(map->blocks[i + 1]->names[0]), name) <= 0);
+    const struct names_block *block = map->blocks[index];
+    size_t at = HM_SEARCH(block->count, i, hm_bytes_compare(names_name(block->names[i]), name) < 0);
+    bool is_found = at < block->count && hm_bytes_equal(names_name(block->names[at]), name);
+    return (struct position){index, at, is_found ? block->names[at] : NULL};
 }
 
 const struct names_entry *names_map_find(const struct names_map *map, struct hm_bytes name)
