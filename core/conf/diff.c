@@ -6,16 +6,12 @@
 
 static bool same_names(const struct hm_conf_node *a, const struct hm_conf_node *b)
 {
-    size_t more = 0;
-    for (const struct hm_conf_node *node = a->first; node; node = node->next, more++) {
+    for (const struct hm_conf_node *node = a->first; node; node = node->next) {
         if (!hm_conf_same(node, hm_conf_child(b, node->name))) {
             return false;
         }
     }
-    for (const struct hm_conf_node *node = b->first; node; node = node->next) {
-        more--;
-    }
-    return more == 0;
+    return a->count == b->count;
 }
 
 static bool same_value(const struct hm_conf_node *a, const struct hm_conf_node *b)

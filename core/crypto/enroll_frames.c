@@ -220,9 +220,7 @@ enum hm_status hm_enroll_open(const struct hm_token *token,
                        &content)) {
         status = read_content(token, hm_buf_view(&content), key, has_key, out);
     }
-    if (content.data) {
-        hm_wipe(content.data, content.capacity);
-    }
+    hm_wipe(content.data, content.capacity);
     hm_wipe(subkey, sizeof subkey);
     return status;
 }

@@ -65,8 +65,7 @@ static hm_ms find_deadline(struct hivemind_server *server)
     hm_ms soonest = hm_logs_deadline(server->logs);
     for (size_t i = 0; i < server->participant_count; i++) {
         const struct hivemind_participant *participant = server->participants[i];
-        hm_ms calls = embed_calls_deadline(participant);
-        soonest = hm_min(calls, soonest);
+        soonest = hm_min(embed_calls_deadline(participant), soonest);
         soonest = hm_min(participant->changes_at, soonest);
     }
     return hm_min(server->retry_at, soonest);

@@ -230,6 +230,7 @@ enum hm_status hivemind_snapshot(struct hivemind_participant *participant, const
 
 /* ---- opening and closing ---- */
 
+/* Appends the peers to `known`. A failure leaves `known_count` unchanged. */
 static enum hm_status copy_peers(struct hivemind_server *server, const struct hivemind_peer *peers,
                                  size_t count, struct hm_peer *known, size_t *known_count)
 {
@@ -259,20 +260,13 @@ static enum hm_status copy_peers(struct hivemind_server *server, const struct hi
 enum hm_status hivemind_add_peers(struct hivemind_participant *participant,
                                   const struct hivemind_peer *peers, size_t count)
 {
-    struct hm_peer known[HIVEMIND_MEMBERS_MAX];
-    size_t known_count = participant->peer_count;
     if (participant->log_end) {
         return embed_fail(participant->server, HM_EXISTS,
                           "log %s is already running; add members with hivemind_add",
                           participant->name.text);
     }
-    memcpy(known, participant->peers, sizeof known);
-    enum hm_status status = copy_peers(participant->server, peers, count, known, &known_count);
-    if (status == HM_OK) {
-        memcpy(participant->peers, known, sizeof known);
-        participant->peer_count = known_count;
-    }
-    return status;
+    return copy_peers(participant->server, peers, count, participant->peers,
+                      &participant->peer_count);
 }
 
 /* Decodes a snapshot from hivemind_snapshot. Returns false if it is corrupt or belongs to

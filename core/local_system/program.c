@@ -82,18 +82,15 @@ bool hm_program_find(const char *name, char path[HM_PROGRAM_PATH_BYTES])
 static char **make_environment(void)
 {
     static char english[] = "LC_ALL=C";
+    char **own = NULL;
     size_t count = 0;
-    size_t retained_count = 0;
-    while (environ && environ[count]) { /* `environ` is NULL after clearenv() */
-        count++;
-    }
-    char **own = hm_alloc(count + 2, sizeof *own);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; environ && environ[i]; i++) { /* `environ` is NULL after clearenv() */
         if (strncmp(environ[i], "LC_ALL=", 7) != 0) {
-            own[retained_count++] = environ[i];
+            HM_APPEND(own, count) = environ[i];
         }
     }
-    own[retained_count] = english;
+    HM_APPEND(own, count) = english;
+    HM_APPEND(own, count) = NULL;
     return own;
 }
 
