@@ -298,9 +298,8 @@ static void add_check(struct hm_http_call *call, const struct hm_http_instance *
                        "or TLSServerName");
         return;
     }
-    struct hm_addr at = hm_tags_address(instance->tags, instance->tags_count);
-    if (*call->grant->scope && check.tag.port && !hm_addr_is_none(&at) &&
-        !hm_http_is_local_address(HM_IP_TEXT(&at))) {
+    if (*call->grant->scope && check.tag.port &&
+        !hm_http_is_local_service(instance->tags, instance->tags_count)) {
         hm_http_refuse(call, 403,
                        "this token has a scope and the service is on another machine, so the check "
                        "must use the port of the service");

@@ -56,6 +56,14 @@ const struct hm_http_extension *hm_http_extension_load(const struct hm_conf_node
     return extension;
 }
 
+void hm_http_load_control_sides(const struct hm_conf_node *root, struct hm_control_sides *out)
+{
+    HM_LOCAL(hm_loader, loader);
+    HM_LOCAL(hm_buf, complaints);
+    add_search_paths(&loader, root);
+    hm_loader_control_sides(&loader, out, &complaints);
+}
+
 const struct hm_http_route *const *hm_http_role_routes(const struct hm_conf_node *root,
                                                        const struct hm_http_extension *extension,
                                                        struct hm_buf *complaints)

@@ -1,7 +1,7 @@
 /* Combines the built-in routes with the routes that modules define (hivemind/http.h). */
 #pragma once
 
-#include "modules/http/extension.h"
+#include "modules/http/api.h"
 
 /* Returns true if the extension's module is installed. Runs none of its code. */
 bool hm_http_extension_is_installed(const struct hm_conf_node *root);
@@ -9,6 +9,8 @@ bool hm_http_extension_is_installed(const struct hm_conf_node *root);
  * `root` is the node's configuration, or NULL. */
 const struct hm_http_extension *hm_http_extension_load(const struct hm_conf_node *root,
                                                        struct hm_buf *why);
+/* The records of a module that cannot be loaded are shown without their values. */
+void hm_http_load_control_sides(const struct hm_conf_node *root, struct hm_control_sides *out);
 /* Returns a NULL-terminated list of the built-in routes, the routes of `extension` unless it is
  * NULL, and the routes of the installed modules. `complaints` receives the reasons for any skipped
  * routes. */

@@ -168,6 +168,12 @@ bool hm_http_is_local_address(const char *text)
     return hm_addr_is_wildcard(&addr) || hm_route_is_own(&addr);
 }
 
+bool hm_http_is_local_service(const struct hm_label *tags, uint32_t count)
+{
+    struct hm_addr address = hm_tags_address(tags, count);
+    return hm_addr_is_none(&address) || hm_http_is_local_address(HM_IP_TEXT(&address));
+}
+
 /* Returns why a scoped token may not use these tags, or NULL. An ID could divert requests for
  * another service, and a check could be abused to probe addresses that only this machine
  * reaches. */
@@ -177,8 +183,7 @@ static const char *find_foreign_tag(const struct hm_announce *announce)
     size_t id = strlen(HM_HTTP_ID_TAG);
     char tag[HM_TAG_BYTES_MAX + 1];
     struct hm_check_tag check;
-    struct hm_addr own = hm_tags_address(announce->tags, announce->tags_count);
-    bool is_here = hm_addr_is_none(&own) || hm_http_is_local_address(HM_IP_TEXT(&own));
+    bool is_here = hm_http_is_local_service(announce->tags, announce->tags_count);
     const char *why = is_here ? NULL : "the service address must be an address of this machine";
     for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag) && !why;) {
         if (strncmp(tag, HM_HTTP_ID_TAG, id) == 0) {

@@ -1,5 +1,4 @@
 /* The `http` role, which runs the HTTP thread's queries on the node's thread. */
-#include "core/cli/framework/plugin_loading/module_loader.h"
 #include "modules/http/all_routes.h"
 #include "modules/http/api.h"
 #include "modules/http/listener.h"
@@ -351,19 +350,6 @@ static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_no
     return hm_http_settings_read(&http->settings, section, error);
 }
 
-/* The records of a module that cannot be loaded are shown without their values. */
-static void find_control_sides(struct http *http)
-{
-    HM_LOCAL(hm_loader, loader);
-    HM_LOCAL(hm_buf, complaints);
-    for (const struct hm_conf_node *path = http->root ? hm_conf_first(http->root, "modules") : NULL;
-         path; path = path->next) {
-        hm_loader_add_path(&loader, path->text);
-    }
-    hm_loader_add_defaults(&loader);
-    hm_loader_control_sides(&loader, &http->api.control_sides, &complaints);
-}
-
 /* Collects the routes, which loads every configured module. This is done only at startup,
  * because `hivemind check-config` initializes nodes from untrusted files. */
 static void find_routes(struct hm_module_ctx *ctx)
@@ -372,7 +358,7 @@ static void find_routes(struct hm_module_ctx *ctx)
     HM_LOCAL(hm_buf, complaints);
     http->api.routes = hm_http_role_routes(
         http->root, http->is_extension_enabled ? http->api.extension : NULL, &complaints);
-    find_control_sides(http);
+    hm_http_load_control_sides(http->root, &http->api.control_sides);
     http->root = NULL;
     if (complaints.size) {
         hm_module_log(ctx, HM_LOG_WARN, "module routes skipped", "reason=\"%.*s\"",

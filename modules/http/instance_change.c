@@ -68,16 +68,6 @@ static bool is_harmless(const struct change *change)
 
 /* ---- the stages ---- */
 
-static void send_query(struct hm_http_call *call, const struct hm_message *query)
-{
-    if (query->kind == HM_MSG_role_call) {
-        const struct hm_role_call *request = &query->role_call;
-        hm_http_query_role(call, request->role.text, request->number, request->body, 0);
-    } else {
-        hm_http_query(call, query, 0);
-    }
-}
-
 static void advance_change(struct hm_http_call *call)
 {
     struct change *change = call->own;
@@ -88,7 +78,7 @@ static void advance_change(struct hm_http_call *call)
         hm_http_pause(call, effect->pause_ms);
     } else if (hm_change_effect_next_query(effect, &query)) {
         change->stage = QUERY;
-        send_query(call, &query);
+        hm_http_query(call, &query, 0);
     } else if (!change->response) {
         change->stage = REPORT;
         hm_buf_set(&call->sites, hm_buf_view(&change->sites));

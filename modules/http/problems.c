@@ -25,9 +25,6 @@ static void continue_survey(struct hm_http_call *call)
         hm_http_respond(call, 200, hm_cluster_problems_list(call->own, hm_wall_ms()));
     } else if (query.kind == HM_MSG_instances_page_query) {
         hm_http_listing_start(call, &query.instances_page_query);
-    } else if (query.kind == HM_MSG_role_call) {
-        hm_http_query_role(call, query.role_call.role.text, query.role_call.number,
-                           query.role_call.body, 0);
     } else {
         hm_http_query(call, &query, 0);
     }

@@ -101,6 +101,11 @@ static struct hm_http_node_request build_request(struct hm_http_call *call)
 
 void hm_http_query(struct hm_http_call *call, const struct hm_message *message, uint32_t wait_ms)
 {
+    if (message->kind == HM_MSG_role_call) {
+        const struct hm_role_call *to = &message->role_call;
+        hm_http_query_role(call, to->role.text, to->number, to->body, wait_ms);
+        return;
+    }
     struct hm_http_node_request request = build_request(call);
     call->wants_data = message->kind == HM_MSG_log_query || message->kind == HM_MSG_log_write;
     hm_message_encode(&request.body, message);
@@ -403,6 +408,20 @@ bool hm_http_refused(struct hm_http_call *call, const struct hm_message *reply,
     }
     hm_http_refuse_status(call, status == HM_OK ? HM_BAD_BYTES : status, reason);
     return true;
+}
+
+void hm_http_respond_control(struct hm_http_call *call, const struct hm_message *reply)
+{
+    if (hm_http_refused(call, reply, HM_MSG_answer)) {
+        return;
+    }
+    json_t *json =
+        json_loadb((const char *)reply->answer.data.data, reply->answer.data.size, 0, NULL);
+    if (json) {
+        hm_http_respond(call, json_array_size(json_object_get(json, "missing")) ? 202 : 200, json);
+    } else {
+        hm_http_refuse(call, 502, "role control returned invalid JSON");
+    }
 }
 
 bool hm_http_query_once(struct hm_http_call *call, const struct hm_message *reply,

@@ -111,7 +111,7 @@ struct hm_http_call {
 
 /* Sends `message` to the node, and calls the handler again with the reply. A reply without data
  * arrives as an `answer` message with a status and a reason; see hm_http_refused. `wait_ms` is
- * how long the node may wait for other nodes. */
+ * how long the node may wait for other nodes. A role_call is sent as by hm_http_query_role. */
 void hm_http_query(struct hm_http_call *call, const struct hm_message *message, uint32_t wait_ms);
 /* Sends a message to a role. The reply is a message `answer`, with the role's answer in `data`. */
 void hm_http_query_role(struct hm_http_call *call, const char *role, uint32_t number,
@@ -169,6 +169,9 @@ void hm_http_refuse_status(struct hm_http_call *call, enum hm_status status,
 /* Rejects the request and returns true if `reply` is not of kind `wanted`, or is not HM_OK. */
 bool hm_http_refused(struct hm_http_call *call, const struct hm_message *reply,
                      enum hm_message_kind wanted);
+/* Responds with the JSON in a reply of the control role. The status is 202 if the JSON lists nginx
+ * nodes that have not applied a change. */
+void hm_http_respond_control(struct hm_http_call *call, const struct hm_message *reply);
 /* For handlers with a single query: sends `question` on the first call. Returns true when
  * `reply` is a successful reply of kind `wanted`. */
 bool hm_http_query_once(struct hm_http_call *call, const struct hm_message *reply,
@@ -190,6 +193,9 @@ bool hm_http_covers(struct hm_http_call *call, const char *subject);
 bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce *announce);
 /* Returns true if `text` is an address or the name of this machine. */
 bool hm_http_is_local_address(const char *text);
+/* Returns true if a service with these tags is on this machine. An application may listen on all
+ * addresses of its machine, so all those addresses count as one. */
+bool hm_http_is_local_service(const struct hm_label *tags, uint32_t count);
 /* Authenticates the client and stores its permissions in `grant`. If tokens are configured, a
  * client without a token has no permissions. */
 void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,

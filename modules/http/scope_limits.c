@@ -77,14 +77,6 @@ static void count_claims(struct usage *usage)
     }
 }
 
-/* An application may listen on all addresses of its machine, so all those addresses count as one.
- */
-static bool is_on_this_machine(const struct hm_service *service)
-{
-    struct hm_addr address = hm_tags_address(service->tags, service->tags_count);
-    return hm_addr_is_none(&address) || hm_http_is_local_address(HM_IP_TEXT(&address));
-}
-
 static bool is_same_instance(const struct hm_service *a, const struct hm_service *b)
 {
     if (a->port != b->port || !hm_name_equal_nocase(&a->name, &b->name)) {
@@ -101,7 +93,8 @@ static void survey_service(void *context, const struct hm_service *service)
     const struct hm_service *wanted = &survey->registration.service;
     if (!hm_http_grant_covers(survey->registration.grant, service->name.text)) {
         add_usage(&survey->outside, service);
-        if (!survey->port_owner && service->port == wanted->port && is_on_this_machine(service)) {
+        if (!survey->port_owner && service->port == wanted->port &&
+            hm_http_is_local_service(service->tags, service->tags_count)) {
             survey->port_owner = service;
         }
         return;

@@ -3,26 +3,10 @@
 
 #include "core/service/traffic_split.h"
 
-/* Responds with the JSON of a control node. The status is 202 if it lists nginx nodes that have not
- * applied a change. */
-static void respond_reply(struct hm_http_call *call, const struct hm_message *reply)
-{
-    if (hm_http_refused(call, reply, HM_MSG_answer)) {
-        return;
-    }
-    json_t *json =
-        json_loadb((const char *)reply->answer.data.data, reply->answer.data.size, 0, NULL);
-    if (json) {
-        hm_http_respond(call, json_array_size(json_object_get(json, "missing")) ? 202 : 200, json);
-    } else {
-        hm_http_refuse(call, 502, "role control returned invalid JSON");
-    }
-}
-
 static void get_splits(struct hm_http_call *call, const struct hm_message *reply)
 {
     if (reply) {
-        respond_reply(call, reply);
+        hm_http_respond_control(call, reply);
     } else {
         hm_http_query_role(call, "control", HM_SPLIT_REQUEST_LIST, (struct hm_bytes){0}, 0);
     }
@@ -44,7 +28,7 @@ static void put_split(struct hm_http_call *call, const struct hm_message *reply)
     struct hm_split split = {0};
     HM_LOCAL(hm_buf, why);
     if (reply) {
-        respond_reply(call, reply);
+        hm_http_respond_control(call, reply);
         return;
     }
     for (const struct hm_conf_node *item = hm_conf_first(call->values, "shares"); item;
@@ -66,7 +50,7 @@ static void put_split(struct hm_http_call *call, const struct hm_message *reply)
 static void delete_split(struct hm_http_call *call, const struct hm_message *reply)
 {
     if (reply) {
-        respond_reply(call, reply);
+        hm_http_respond_control(call, reply);
     } else {
         request_change(call, &(struct hm_split){0});
     }

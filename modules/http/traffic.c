@@ -3,24 +3,10 @@
 
 #include "core/wire/traffic_requests.h"
 
-static void respond_figures(struct hm_http_call *call, const struct hm_message *reply)
-{
-    if (hm_http_refused(call, reply, HM_MSG_answer)) {
-        return;
-    }
-    json_t *json =
-        json_loadb((const char *)reply->answer.data.data, reply->answer.data.size, 0, NULL);
-    if (json) {
-        hm_http_respond(call, 200, json);
-    } else {
-        hm_http_refuse(call, 502, "role control returned invalid JSON");
-    }
-}
-
 static void get_traffic(struct hm_http_call *call, const struct hm_message *reply)
 {
     if (reply) {
-        respond_figures(call, reply);
+        hm_http_respond_control(call, reply);
         return;
     }
     HM_LOCAL(hm_buf, body);
