@@ -229,13 +229,11 @@ static void add_waiting(struct hm_module_ctx *ctx, void *argument)
     hm_free(wait);
 }
 
-static void log_change(struct hm_module_ctx *ctx, void *argument)
+static void log_change(struct hm_module_ctx *ctx, void *line)
 {
-    struct hm_buf *line = argument;
     if (ctx) {
-        hm_module_log(ctx, HM_LOG_INFO, "changed over http", "%.*s", HM_TEXT(*line));
+        hm_module_log(ctx, HM_LOG_INFO, "changed over http", "%s", (const char *)line);
     }
-    hm_buf_fini(line);
     hm_free(line);
 }
 

@@ -178,15 +178,6 @@ void hm_http_pause(struct hm_http_call *call, uint32_t wait_ms)
                                                .timeout_ms = wait_ms});
 }
 
-/* Moves the content of `bytes` into a newly allocated buffer. */
-static struct hm_buf *move_buffer(struct hm_buf *bytes)
-{
-    struct hm_buf *copy = hm_alloc(1, sizeof *copy);
-    *copy = *bytes;
-    *bytes = (struct hm_buf){0};
-    return copy;
-}
-
 void hm_http_node_request_free(struct hm_http_node_request *request)
 {
     hm_buf_fini(&request->body);
@@ -277,7 +268,7 @@ static void put_sent(struct hm_buf *line, const char *key, const char *text, siz
  * secrets. */
 static void log_change(const struct hm_http_call *call)
 {
-    struct hm_buf line = {0};
+    HM_LOCAL(hm_buf, line);
     const struct hm_http_request *request = call->request;
     struct hm_addr client = hm_http_client(request);
     hm_buf_printf(&line, "client=%s token_line=%u method=%s", HM_ADDR_TEXT(&client),
@@ -286,7 +277,7 @@ static void log_change(const struct hm_http_call *call)
     if (call->subject) {
         put_sent(&line, "subject", call->subject, strlen(call->subject));
     }
-    post_to_node(call->api, call->api->node->log, move_buffer(&line));
+    post_to_node(call->api, call->api->node->log, hm_copy_text(hm_buf_text(&line)));
 }
 
 /* Sends a response. `tag`: its ETag, if the client may keep the answer; else NULL. */

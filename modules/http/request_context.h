@@ -64,7 +64,7 @@ struct hm_http_node {
     void (*handle_request)(struct hm_module_ctx *ctx,
                            void *question);               /* a struct hm_http_node_request */
     void (*await)(struct hm_module_ctx *ctx, void *wait); /* a struct hm_http_wait */
-    /* Writes an audit log line. `line` is a struct hm_buf. */
+    /* Writes an audit log line. `line` is a string. */
     void (*log)(struct hm_module_ctx *ctx, void *line);
 };
 

@@ -91,7 +91,6 @@ static void end_wait(struct hm_module_ctx *ctx, void *argument)
 static void forget(struct hm_module_ctx *ctx, void *bytes)
 {
     (void)ctx;
-    hm_buf_fini(bytes);
     hm_free(bytes);
 }
 
