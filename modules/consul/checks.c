@@ -202,7 +202,6 @@ static void set_check(struct hm_http_call *call, const struct hm_message *reply,
         if (hm_http_covers(call, subject)) {
             hm_consul_change(call, NULL);
         }
-
     } else if (!call->request->replied) {
         hm_http_refuse(
             call, 404,

@@ -378,8 +378,6 @@ static bool read_lock(struct hm_http_call *call, struct hm_key_request *request)
         request->lock = HM_KEYS_ACQUIRE;
     } else if (release) {
         request->lock = HM_KEYS_RELEASE;
-    } else {
-        request->lock = HM_KEYS_PLAIN;
     }
     if (acquire && release) {
         hm_http_refuse(call, 400, "`acquire` and `release` cannot be combined");

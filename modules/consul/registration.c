@@ -210,8 +210,6 @@ static void read_target(const char *text, struct hm_consul *consul, const struct
         tag->port = (uint32_t)strtoul(port + 1, NULL, 10);
     } else if (scheme) {
         tag->port = is_tls ? 443 : 80;
-    } else {
-        tag->port = 0;
     }
     tag->on_loopback =
         is_loopback_name(host) || strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0;

@@ -22,18 +22,14 @@ static struct hm_message build_request(const struct hm_http_call *call)
     return request;
 }
 
-static void send_request(struct hm_http_call *call, struct hm_message request)
-{
-    bool waits = hm_conf_row(&call->route->parameters, "wait") != NULL;
-    hm_http_query(call, &request, waits ? (uint32_t)hm_conf_duration(call->values, "wait") : 0);
-}
-
 /* ---- building responses ---- */
 
 void hm_http_respond_answer(struct hm_http_call *call, const struct hm_message *reply)
 {
     if (!reply) {
-        send_request(call, build_request(call));
+        const struct hm_message request = build_request(call);
+        bool waits = hm_conf_row(&call->route->parameters, "wait") != NULL;
+        hm_http_query(call, &request, waits ? (uint32_t)hm_conf_duration(call->values, "wait") : 0);
         return;
     }
     if (!hm_http_refused(call, reply, call->route->reply)) {

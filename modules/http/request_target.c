@@ -60,26 +60,19 @@ static bool read_argument(const char *text, size_t size, const char *const *free
     }
     struct hm_http_argument *argument = &out->arguments[out->argument_count++];
     argument->name = percent_decode(text, name_size, QUERY, arena, why);
-    enum part part =
-        argument->name && is_listed(free_text_parameters, argument->name) ? REMARK : QUERY;
     if (!argument->name) {
-        argument->value = NULL;
-    } else if (equals) {
-        argument->value = percent_decode(equals + 1, size - name_size - 1, part, arena, why);
-    } else {
-        argument->value = "";
+        return false;
     }
+    enum part part = is_listed(free_text_parameters, argument->name) ? REMARK : QUERY;
+    argument->value =
+        equals ? percent_decode(equals + 1, size - name_size - 1, part, arena, why) : "";
     return argument->value != NULL;
 }
 
 bool hm_http_target_read(const char *target, const struct hm_http_target_syntax *syntax,
                          struct hm_arena *arena, struct hm_http_target *out, struct hm_buf *why)
 {
-    static const struct hm_http_target_syntax usual;
     const char *at = target;
-    if (!syntax) {
-        syntax = &usual;
-    }
     *out = (struct hm_http_target){0};
     if (*at != '/') {
         hm_buf_append_text(why, "the URL path must begin with /");

@@ -1,8 +1,6 @@
 /* Splits the target of a request, such as "/services/web?wait=5s", into its parts (RFC 3986). */
 #pragma once
 
-#include "core/base/bytes.h"
-
 #include <hivemind/base.h>
 
 #define HM_HTTP_SEGMENTS_MAX  16u
@@ -32,8 +30,8 @@ struct hm_http_target_syntax {
     const char *const *free_text_parameters;
 };
 
-/* Parses a request target into strings in `arena`. `syntax` may be NULL. Returns false, with a
- * message in `why`, for too many parts, invalid UTF-8 or control characters. */
+/* Parses a request target into strings in `arena`. Returns false, with a message in `why`, for too
+ * many parts, invalid UTF-8 or control characters. */
 bool hm_http_target_read(const char *target, const struct hm_http_target_syntax *syntax,
                          struct hm_arena *arena, struct hm_http_target *out, struct hm_buf *why);
 

@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+static const struct hm_http_target_syntax usual_syntax;
+
 static void assert_reason(struct hm_buf *why, const char *reply_text)
 {
     hm_buf_append(why, "", 1);
@@ -23,17 +25,17 @@ TEST(test_request_targets_are_parsed)
     struct hm_arena arena = {0};
     struct hm_http_target target;
     struct hm_buf why = {0};
-    assert_true(
-        hm_http_target_read("/names/a%2Fb%20c+d?owner=x+y%26z&all&=", NULL, &arena, &target, &why));
+    assert_true(hm_http_target_read("/names/a%2Fb%20c+d?owner=x+y%26z&all&=", &usual_syntax, &arena,
+                                    &target, &why));
     assert_int_equal(target.segment_count, 2);
     assert_string_equal(target.segments[1], "a/b c+d");
     assert_int_equal(target.argument_count, 3);
     assert_string_equal(target.arguments[0].value, "x y&z");
     assert_string_equal(target.arguments[1].name, "all");
     assert_string_equal(target.arguments[1].value, "");
-    assert_true(hm_http_target_read("/", NULL, &arena, &target, &why));
+    assert_true(hm_http_target_read("/", &usual_syntax, &arena, &target, &why));
     assert_int_equal(target.segment_count, 0);
-    assert_true(hm_http_target_read("/services/", NULL, &arena, &target, &why));
+    assert_true(hm_http_target_read("/services/", &usual_syntax, &arena, &target, &why));
     assert_int_equal(target.segment_count, 1);
     hm_arena_fini(&arena);
 }
@@ -91,7 +93,7 @@ TEST(test_invalid_targets_are_rejected)
         struct hm_arena arena = {0};
         struct hm_http_target target;
         struct hm_buf why = {0};
-        assert_false(hm_http_target_read(cases[i].target, NULL, &arena, &target, &why));
+        assert_false(hm_http_target_read(cases[i].target, &usual_syntax, &arena, &target, &why));
         assert_reason(&why, cases[i].reply_text);
         hm_arena_fini(&arena);
     }
@@ -122,7 +124,7 @@ static const struct hm_http_route *find(const char *method, const char *path, un
 {
     struct hm_arena arena = {0};
     struct hm_http_target target;
-    assert_true(hm_http_target_read(path, NULL, &arena, &target, why));
+    assert_true(hm_http_target_read(path, &usual_syntax, &arena, &target, why));
     const struct hm_http_route *route =
         hm_http_routes_find(routes, method, &target, http_status, allow, why);
     hm_arena_fini(&arena);
@@ -158,7 +160,7 @@ static struct hm_conf *read_parameters(const struct hm_http_route *route, const 
 {
     struct hm_arena arena = {0};
     struct hm_http_target target;
-    assert_true(hm_http_target_read(path, NULL, &arena, &target, why));
+    assert_true(hm_http_target_read(path, &usual_syntax, &arena, &target, why));
     struct hm_conf *conf = hm_http_routes_read(route, &target, hm_bytes_of_text(body), why);
     hm_arena_fini(&arena);
     return conf;
