@@ -15,13 +15,6 @@ struct run {
     size_t count;
 };
 
-static const struct hm_record *find_record(const struct run *run, const char *scope,
-                                           struct hm_bytes key)
-{
-    struct hm_name name = hm_name_of(scope);
-    return hm_records_find(run->records, &name, key);
-}
-
 static enum hm_status reject_request(struct run *run, enum hm_status status, const char *reason)
 {
     hm_buf_append_text(run->output, reason);
@@ -34,7 +27,8 @@ static struct hm_range find_addressed(const struct run *run)
     const struct hm_key_request *request = run->request;
     struct hm_name scope = hm_name_of(request->scope);
     size_t end = hm_records_after(run->records, &scope, request->key);
-    struct hm_range range = {end - (find_record(run, request->scope, request->key) != NULL), end};
+    struct hm_range range = {
+        end - (hm_records_of(run->records, request->scope, request->key) != NULL), end};
     size_t last = request->recurse ? hm_records_range(run->records, request->scope).end : end;
     while (range.end < last &&
            hm_bytes_has_prefix(run->records->items[range.end]->key, request->key)) {
@@ -98,7 +92,7 @@ static bool has_capacity(struct run *run, const struct hm_record *old, size_t si
     size_t count = run->count + delays.end - delays.first;
     /* Account for the earlier changes of this transaction. */
     HM_EACH(run->write.changes, run->write.changes_count, each) {
-        const struct hm_record *before = find_record(run, HM_SCOPE_KEYS, each->key);
+        const struct hm_record *before = hm_records_of(run->records, HM_SCOPE_KEYS, each->key);
         size_t times = before ? weight_of(run, each->key) : 0;
         bytes += each->value.size;
         bytes -= before ? times * (before->key.size + before->value.size) : 0;
@@ -117,9 +111,10 @@ static enum hm_status acquire_lock(struct run *run, const struct hm_consul_key *
     const struct hm_key_request *request = run->request;
     char *id = hm_arena_alloc(&run->arena, HM_ID_TEXT_BYTES, 1);
     struct hm_bytes session = hm_bytes_of_text(hm_id_format(&request->session, id));
-    const struct hm_record *delayed = find_record(run, HM_SCOPE_KEY_DELAYS, request->key);
+    const struct hm_record *delayed =
+        hm_records_of(run->records, HM_SCOPE_KEY_DELAYS, request->key);
     struct hm_consul_delay delay = {0};
-    if (!find_record(run, HM_SCOPE_KEY_SESSIONS, session)) {
+    if (!hm_records_of(run->records, HM_SCOPE_KEY_SESSIONS, session)) {
         return reject_request(run, HM_NOT_FOUND, "invalid session");
     }
     hm_write_require(run->records, HM_SCOPE_KEY_SESSIONS, session, &run->write);
@@ -141,7 +136,7 @@ static enum hm_status acquire_lock(struct run *run, const struct hm_consul_key *
 static enum hm_status put_key(struct run *run)
 {
     struct hm_key_request *request = run->request;
-    const struct hm_record *old = find_record(run, HM_SCOPE_KEYS, request->key);
+    const struct hm_record *old = hm_records_of(run->records, HM_SCOPE_KEYS, request->key);
     struct hm_consul_key before = {0};
     struct hm_consul_key *value = &request->value;
     enum hm_status status = HM_OK;
@@ -175,7 +170,7 @@ static enum hm_status delete_keys(struct run *run)
 {
     struct hm_key_request *request = run->request;
     struct hm_range range = find_addressed(run);
-    const struct hm_record *old = find_record(run, HM_SCOPE_KEYS, request->key);
+    const struct hm_record *old = hm_records_of(run->records, HM_SCOPE_KEYS, request->key);
     if (request->has_cas && (old ? old->index : 0) != request->cas) {
         return HM_EXISTS;
     }
@@ -221,7 +216,7 @@ static enum hm_status create_session(struct hm_module_ctx *ctx, struct run *run)
 static enum hm_status destroy_session(struct run *run)
 {
     struct hm_key_request *request = run->request;
-    const struct hm_record *session = find_record(run, request->scope, request->key);
+    const struct hm_record *session = hm_records_of(run->records, request->scope, request->key);
     if (session) {
         hm_consul_keys_end_session(run->records, session, request->time_ms, &run->arena,
                                    &run->write);
@@ -236,7 +231,7 @@ static enum hm_status run_operation(struct run *run)
 {
     struct hm_key_request *request = run->request;
     struct hm_consul_key *value = &request->value;
-    const struct hm_record *record = find_record(run, HM_SCOPE_KEYS, request->key);
+    const struct hm_record *record = hm_records_of(run->records, HM_SCOPE_KEYS, request->key);
     struct hm_consul_key found = {0};
     if (HM_FIND(run->write.changes, run->write.changes_count, change,
                 hm_bytes_equal(change->key, request->key))) {

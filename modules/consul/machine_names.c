@@ -2,6 +2,7 @@
 
 #include "core/io/os/interface_addresses.h"
 
+#include <hivemind/records.h>
 #include <hivemind/system.h>
 
 #include <ctype.h>
@@ -36,17 +37,14 @@ void hm_machine_names_update(struct hm_machine_names *names, const struct hm_mod
     if (!is_zone && note->kind != HM_CHANGE_ALL) {
         return;
     }
-    const struct hm_records *records = hm_module_records(ctx);
-    const struct hm_name scope = hm_name_of(HM_SCOPE_ZONES);
     HM_SCOPED_LOCK(&names->lock);
     if (!is_zone) {
         const struct hm_module_record *record;
-        size_t index = hm_module_records_after(records, &scope, (struct hm_bytes){0});
         json_object_clear(names->zones);
-        while ((record = hm_module_record_at(records, &scope, index++))) {
+        for (size_t cursor = 0; (record = hm_role_next_record(ctx, HM_SCOPE_ZONES, &cursor));) {
             add_zone(names->zones, record->key);
         }
-    } else if (hm_module_find_record(records, &scope, note->key)) {
+    } else if (hm_role_record(ctx, HM_SCOPE_ZONES, note->key)) {
         add_zone(names->zones, note->key);
     } else {
         HM_LOCAL(hm_buf, key);

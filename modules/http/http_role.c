@@ -5,8 +5,8 @@
 #include "modules/http/scope_limits.h"
 #include "modules/http/settings.h"
 
-#include <hivemind/module.h>
 #include <hivemind/pending_requests.h>
+#include <hivemind/records.h>
 
 #include <string.h>
 
@@ -69,9 +69,7 @@ static void wake_by(struct hm_module_ctx *ctx, hm_ms at)
 static const struct hm_module_record *local_host_record(struct hm_module_ctx *ctx)
 {
     struct hm_id own = hm_module_node_id(ctx);
-    struct hm_name scope = hm_name_of(HM_SCOPE_HOSTS);
-    return hm_module_find_record(hm_module_records(ctx), &scope,
-                                 hm_bytes_of_text(HM_ID_TEXT(&own)));
+    return hm_role_record(ctx, HM_SCOPE_HOSTS, hm_bytes_of_text(HM_ID_TEXT(&own)));
 }
 
 /* Returns true if the client disconnected at least HALF_CLOSE_MS ago. */
@@ -136,13 +134,11 @@ static void release_waiting(struct hm_module_ctx *ctx)
  * Otherwise rejects the query. */
 static bool are_in_zones(struct hm_module_ctx *ctx, const struct hm_http_node_request *request)
 {
-    const struct hm_records *records = hm_module_records(ctx);
-    struct hm_name scope = hm_name_of(HM_SCOPE_ZONES);
     for (size_t at = 0; at < request->sites.size;) {
         const char *site = (const char *)request->sites.data + at;
         const char *zone = strchr(site, '.') + 1;
-        if (!hm_module_find_record(records, &scope, hm_bytes_of_text(zone)) ||
-            hm_module_find_record(records, &scope, hm_bytes_of_text(site))) {
+        if (!hm_role_record(ctx, HM_SCOPE_ZONES, hm_bytes_of_text(zone)) ||
+            hm_role_record(ctx, HM_SCOPE_ZONES, hm_bytes_of_text(site))) {
             HM_LOCAL(hm_buf, why);
             bool known =
                 local_host_record(ctx) != NULL; /* else this node may not know the zones yet */
