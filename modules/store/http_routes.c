@@ -167,14 +167,6 @@ static bool encode_read(const struct hm_http_input *input, struct hm_http_messag
     return true;
 }
 
-/* Passes the role's JSON on unchanged. */
-static void decode_json(const struct hm_http_input *, struct hm_bytes reply,
-                        struct hm_http_output *output)
-{
-    output->type = "application/json";
-    hm_buf_append(&output->body, reply.data, reply.size);
-}
-
 /* Responds with a single field: file content as raw bytes, other values as JSON. */
 static void decode_field(struct hm_bytes reply, const char *name, struct hm_http_output *output)
 {
@@ -200,7 +192,8 @@ static void decode_read(const struct hm_http_input *input, struct hm_bytes reply
     if (field) {
         decode_field(reply, field, output);
     } else {
-        decode_json(input, reply, output);
+        output->type = "application/json"; /* the role's JSON is passed on unchanged */
+        hm_buf_append(&output->body, reply.data, reply.size);
     }
 }
 
@@ -331,7 +324,7 @@ static const struct hm_http_path paths[] = {
         .help = "list the datasets and the state of their replicas as seen by this node",
         .number = HM_STORE_REQUEST_STATUS,
         .encode = encode_status,
-        .decode = decode_json,
+        .decode = decode_read,
         .example = "$URL/store",
         .response =
             "[{\"dataset\": \"blog\", \"replica_count\": 3, \"replicas\": [{\"node\": \"a\", "

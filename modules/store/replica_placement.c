@@ -398,11 +398,6 @@ static bool add_replica(const struct hm_module_ctx *ctx, struct draft *draft,
     return true;
 }
 
-static void remove_replica(struct draft *draft, size_t replica_index)
-{
-    HM_REMOVE(draft->dataset.replicas, draft->dataset.replicas_count, replica_index, 1);
-}
-
 /* Returns true if the replica's node is still a member with the store role. */
 static bool is_store_member(const struct hm_module_ctx *ctx,
                             const struct hm_dataset_replica *replica)
@@ -529,7 +524,7 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
             hm_module_find_member(ctx, &draft->replicas[replica_index].node)) {
             dataset->copies = (uint8_t)(dataset->replicas_count - 1);
         } /* otherwise `copies` stays, and another node replaces the replica */
-        remove_replica(draft, replica_index);
+        HM_REMOVE(dataset->replicas, dataset->replicas_count, replica_index, 1);
         return HM_OK;
     }
 }
@@ -774,7 +769,7 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
     }
     begin_draft(&draft, dataset);
     if (expired_index < count) {
-        remove_replica(&draft, expired_index);
+        HM_REMOVE(draft.replicas, draft.dataset.replicas_count, expired_index, 1);
     } else if (member_count < dataset->record.dataset.copies) {
         if (now < dataset->followed_ms + SETTLE_MS ||
             !add_replica(ctx, &draft, &(struct hm_name){0}, (uint32_t)(now / 1000))) {
@@ -782,7 +777,7 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
         }
     } else if (gone == count && member_count > dataset->record.dataset.copies &&
                substitute < count) {
-        remove_replica(&draft, substitute);
+        HM_REMOVE(draft.replicas, draft.dataset.replicas_count, substitute, 1);
     } else {
         return;
     }

@@ -199,8 +199,6 @@ static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
         commit->status = HM_NOT_READY;
     } else if (files->is_full) {
         commit->status = HM_NO_SPACE;
-    } else {
-        commit->status = HM_OK;
     }
     hm_worker_post(worker, commit);
 }

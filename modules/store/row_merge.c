@@ -82,7 +82,7 @@ struct hm_store_row hm_row_missing_cells(const struct hm_store_row *row,
     return lacked;
 }
 
-static int compare_names(const void *left, const void *right)
+int hm_row_compare_cells(const void *left, const void *right)
 {
     const struct hm_store_cell *a = left;
     const struct hm_store_cell *b = right;
@@ -96,7 +96,7 @@ bool hm_row_includes(const struct hm_store_row *row, const struct hm_store_cell 
     }
     const struct hm_store_cell *head = head_of(row);
     const struct hm_store_cell *stored =
-        bsearch(cell, row->cells, row->cells_count, sizeof *cell, compare_names);
+        bsearch(cell, row->cells, row->cells_count, sizeof *cell, hm_row_compare_cells);
     return (head && head->row > cell->row) || (stored && !is_newer(cell, stored));
 }
 

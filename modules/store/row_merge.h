@@ -16,6 +16,8 @@ bool hm_row_merge(struct hm_store_row *row, const struct hm_store_row *changes, 
  * `arena`. */
 struct hm_store_row hm_row_missing_cells(const struct hm_store_row *row,
                                          const struct hm_store_vector *has, struct hm_arena *arena);
+/* Compares two cells by name, for qsort and bsearch. */
+int hm_row_compare_cells(const void *left, const void *right);
 /* Returns true if `row` contains this version of a cell, or a change that supersedes it. */
 bool hm_row_includes(const struct hm_store_row *row, const struct hm_store_cell *cell);
 /* Returns true if the row exists and is not deleted. It may have expired. */

@@ -10,12 +10,6 @@ void hm_row_quote(struct hm_bytes text, struct hm_buf *out)
     hm_json_append(json, 0, out);
 }
 
-static int order_cells(const void *a, const void *b)
-{
-    return hm_bytes_compare(((const struct hm_store_cell *)a)->name,
-                            ((const struct hm_store_cell *)b)->name);
-}
-
 /* Returns the length of the unescaped string or unsigned integer at the start of `json`, or 0
  * for any other value. This fast path covers most values; jansson needs 100 instructions per
  * byte. */
@@ -93,9 +87,9 @@ static bool read_plain_row(struct hm_bytes json, struct hm_arena *arena, struct 
         }
         has_more = consume_mark(&json, ',');
     }
-    HM_SORT(out->cells, out->cells_count, order_cells);
+    HM_SORT(out->cells, out->cells_count, hm_row_compare_cells);
     for (uint32_t i = 1; i < out->cells_count; i++) {
-        if (order_cells(&out->cells[i - 1], &out->cells[i]) >= 0) {
+        if (hm_row_compare_cells(&out->cells[i - 1], &out->cells[i]) >= 0) {
             return false; /* duplicate field name */
         }
     }
@@ -150,7 +144,7 @@ enum hm_status hm_row_read_change(const struct hm_store_change *change, int64_t 
             cell->value = hm_store_json_text(value, arena);
         }
     }
-    HM_SORT(out->cells, out->cells_count, order_cells);
+    HM_SORT(out->cells, out->cells_count, hm_row_compare_cells);
     return HM_OK;
 }
 
@@ -167,5 +161,5 @@ bool hm_row_is_valid(const struct hm_store_row *changes)
 {
     return !HM_FIND(changes->cells, changes->cells_count, cell,
                     !is_json(cell->name, true) || !is_json(cell->value, false) ||
-                        (cell > changes->cells && order_cells(cell - 1, cell) >= 0));
+                        (cell > changes->cells && hm_row_compare_cells(cell - 1, cell) >= 0));
 }

@@ -219,10 +219,9 @@ enum hm_status hm_reader_answer(struct hm_store_file *file, const struct hm_stor
 
 /* ---- client SQL queries ---- */
 
-static int authorize_action(void *unused, int action, const char *first, const char *second,
-                            const char *database, const char *trigger)
+static int authorize_action(void *, int action, const char *, const char *, const char *,
+                            const char *)
 {
-    (void)unused, (void)first, (void)second, (void)database, (void)trigger;
     return action == SQLITE_SELECT || action == SQLITE_READ || action == SQLITE_RECURSIVE ||
                    action == SQLITE_FUNCTION
                ? SQLITE_OK
