@@ -82,21 +82,15 @@ static sqlite3_stmt *select_rows(struct hm_store_file *file, const struct hm_sto
 }
 
 /* Reverses the rows of a response. `ends` holds the end offset of each row. */
-static void reverse_rows(struct hm_buf *out, size_t start, const struct hm_buf *ends)
+static void reverse_rows(struct hm_buf *out, size_t start, const size_t *ends, size_t count)
 {
     HM_LOCAL(hm_buf, rows);
-    size_t end = out->size;
-    hm_buf_append(&rows, out->data + start, end - start);
+    hm_buf_append(&rows, out->data + start, out->size - start);
     out->size = start;
-    for (size_t at = ends->size; at > 0; at -= sizeof end) {
-        size_t from = start;
-        memcpy(&end, ends->data + at - sizeof end, sizeof end);
-        if (at > sizeof end) {
-            memcpy(&from, ends->data + at - 2 * sizeof end, sizeof from);
-            from++; /* skip the comma before the row */
-        }
+    for (size_t i = count; i-- > 0;) {
+        size_t from = i > 0 ? ends[i - 1] + 1 : start; /* skip the comma before the row */
         hm_buf_append_text(out, out->size > start ? "," : "");
-        hm_buf_append(out, rows.data + (from - start), end - from);
+        hm_buf_append(out, rows.data + (from - start), ends[i] - from);
     }
 }
 
@@ -105,7 +99,8 @@ static enum hm_status answer_list(struct hm_store_file *file, const struct hm_st
                                   struct hm_buf *out)
 {
     HM_LOCAL(hm_buf, end);
-    HM_LOCAL(hm_buf, ends);
+    HM_AUTO_FREE size_t *ends = NULL;
+    size_t count = 0;
     HM_LOCAL(hm_buf, by);
     if (read->by.size && ((read->after.size && !hm_store_has_row(file, read->after, now_ms)) ||
                           (read->before.size && !hm_store_has_row(file, read->before, now_ms)))) {
@@ -124,11 +119,11 @@ static enum hm_status answer_list(struct hm_store_file *file, const struct hm_st
         } else {
             add_row(out, hm_store_column(statement, 0), row);
             hm_buf_append_text(out, "}");
-            hm_buf_append(&ends, &out->size, sizeof out->size);
+            HM_APPEND(ends, count) = out->size;
         }
     }
     if (read->last) {
-        reverse_rows(out, empty, &ends);
+        reverse_rows(out, empty, ends, count);
     }
     hm_buf_append_text(out, more ? "],\"more\":true" : "]");
     end_answer(out, has);
