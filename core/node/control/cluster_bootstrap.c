@@ -462,8 +462,6 @@ static void propose_bootstrap(struct hm_node *node)
     submit_feature_level(node);
     struct hm_label roles[HM_NODE_ROLES_MAX];
     struct hm_member first_member = hm_peers_own_member(node, roles);
-    HM_LOCAL(hm_buf, body);
-    struct hm_pending_proposal pending = {0};
     if (!cluster_bootstrap->cluster || hm_raft_role(node->control.raft) != HM_RAFT_LEADER) {
         return;
     }
@@ -475,14 +473,13 @@ static void propose_bootstrap(struct hm_node *node)
         hm_event_log_defer_start(node);
         cluster_bootstrap->feature_at = node->now + OLDER_JOIN_MS;
     }
-    hm_message_encode(&body,
-                      &HM_MSG(request_bootstrap, .cluster = cluster_bootstrap->cluster,
-                              .history = hm_random_id(&node->random), .first_member = first_member,
-                              .key = {hm_node_own_key(node)->public_key, HM_PUBLIC_KEY_BYTES}));
-    if (hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending) != HM_OK) {
-        return;
+    struct hm_message request =
+        HM_MSG(request_bootstrap, .cluster = cluster_bootstrap->cluster,
+               .history = hm_random_id(&node->random), .first_member = first_member,
+               .key = {hm_node_own_key(node)->public_key, HM_PUBLIC_KEY_BYTES});
+    if (hm_proposals_propose_own(node, &request) == HM_OK) {
+        cluster_bootstrap->cluster = 0;
     }
-    cluster_bootstrap->cluster = 0;
 }
 
 /* ---- `hivemind control bootstrap` ---- */

@@ -443,13 +443,10 @@ static void end_former_self(struct hm_node *node, const struct hm_member *joiner
         hm_swim_state(&node->swim, &holder->id) != HM_SWIM_STATE_STOPPING) {
         return;
     }
-    HM_LOCAL(hm_buf, body);
-    struct hm_pending_proposal pending = {0};
     struct hm_node_ref former = {.id = holder->id};
-    hm_message_encode(&body,
-                      &HM_MSG(request_fail, .nodes = &former, .nodes_count = 1, .stopped = 1));
     /* If this proposal is lost, the joiner is rejected because its name is taken, and retries. */
-    (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
+    hm_proposals_propose_own(
+        node, &HM_MSG(request_fail, .nodes = &former, .nodes_count = 1, .stopped = 1));
 }
 
 /* Proposes up to BATCH_MAX waiting joins as one log entry. Returns true if more joins are

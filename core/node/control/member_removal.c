@@ -285,13 +285,10 @@ static uint32_t move_stopped_first(const struct hm_node *node, struct hm_node_re
 static void propose_failure(struct hm_node *node, struct hm_node_ref *gone, uint32_t count,
                             uint32_t stopped)
 {
-    HM_LOCAL(hm_buf, body);
-    struct hm_pending_proposal pending = {0};
-    hm_message_encode(&body,
-                      &HM_MSG(request_fail, .nodes = gone, .nodes_count = count, .stopped = stopped,
-                              .brake_ms = (uint32_t)node->config.removal_brake_ms));
     /* If the proposal is lost, observers report the failures again. */
-    (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
+    hm_proposals_propose_own(node, &HM_MSG(request_fail, .nodes = gone, .nodes_count = count,
+                                           .stopped = stopped,
+                                           .brake_ms = (uint32_t)node->config.removal_brake_ms));
 }
 
 void hm_member_removal_propose(struct hm_node *node, struct hm_node_ref *gone, uint32_t count)
@@ -413,11 +410,8 @@ static void release_braked_hosts(struct hm_node *node)
     }
     if (due) {
         node->member_removal->release_at = node->now + RELEASE_AGAIN_MS;
-        HM_LOCAL(hm_buf, body);
-        struct hm_pending_proposal pending = {0};
-        hm_message_encode(&body, &HM_MSG(request_release, .until_ms = time_ms));
         /* If the proposal is lost, the next check proposes it again. */
-        (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
+        hm_proposals_propose_own(node, &HM_MSG(request_release, .until_ms = time_ms));
     }
 }
 

@@ -64,6 +64,14 @@ enum hm_status hm_proposals_propose(struct hm_node *node, const struct hm_id *se
     return status;
 }
 
+enum hm_status hm_proposals_propose_own(struct hm_node *node, const struct hm_message *request)
+{
+    HM_LOCAL(hm_buf, body);
+    struct hm_pending_proposal pending = {0};
+    hm_message_encode(&body, request);
+    return hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
+}
+
 bool hm_proposals_take_pending(struct hm_node *node, uint64_t token,
                                struct hm_pending_proposal *out)
 {

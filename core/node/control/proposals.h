@@ -22,6 +22,8 @@ struct hm_pending_proposal {
 HM_MUST_USE enum hm_status hm_proposals_propose(struct hm_node *node, const struct hm_id *session,
                                                 uint64_t seq, struct hm_bytes request,
                                                 struct hm_pending_proposal *pending);
+/* Proposes a request of this node whose outcome nobody awaits. */
+enum hm_status hm_proposals_propose_own(struct hm_node *node, const struct hm_message *request);
 /* Removes the pending request with this token, and stores it in `out`. Returns false if there is
  * no such request. */
 bool hm_proposals_take_pending(struct hm_node *node, uint64_t token,

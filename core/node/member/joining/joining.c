@@ -246,12 +246,9 @@ static void try_another_address(struct hm_node *node, const struct hm_addr *addr
 static void propose_own_join(struct hm_node *node)
 {
     struct hm_label roles[HM_NODE_ROLES_MAX];
-    HM_LOCAL(hm_buf, body);
-    struct hm_pending_proposal pending = {0};
-    hm_message_encode(&body,
-                      &HM_MSG(request_join, .member = hm_peers_own_member(node, roles),
-                              .cluster = node->cluster, .seq = hm_outgoing_begin_session(node)));
-    (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
+    hm_proposals_propose_own(node, &HM_MSG(request_join, .member = hm_peers_own_member(node, roles),
+                                           .cluster = node->cluster,
+                                           .seq = hm_outgoing_begin_session(node)));
 }
 
 /* Returns true if a join request to this node is worthwhile. A host can only forward the
