@@ -805,13 +805,7 @@ bool hm_catalog_next_absent_service(const struct hm_catalog *catalog, size_t *cu
 void hm_catalog_instances(const struct hm_catalog *catalog, const struct hm_name *service,
                           hm_catalog_visit_instance *each, void *context)
 {
-    hm_catalog_site_instances(catalog, service, (struct hm_bytes){0}, each, context);
-}
-
-void hm_catalog_site_instances(const struct hm_catalog *catalog, const struct hm_name *service,
-                               struct hm_bytes site, hm_catalog_visit_instance *each, void *context)
-{
-    hm_host_table_instances(&catalog->entries, service, site, catalog->own, each, context);
+    hm_host_table_instances(&catalog->entries, service, catalog->own, each, context);
 }
 
 void hm_catalog_host_instances(const struct hm_catalog *catalog, const struct hm_name *name,

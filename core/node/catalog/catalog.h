@@ -147,11 +147,6 @@ bool hm_catalog_next_absent_service(const struct hm_catalog *catalog, size_t *cu
  * instances. */
 void hm_catalog_instances(const struct hm_catalog *catalog, const struct hm_name *service,
                           hm_catalog_visit_instance *each, void *context);
-/* Like hm_catalog_instances(), but only for instances that announce the virtual host `site`. An
- * empty `site` matches all instances. */
-void hm_catalog_site_instances(const struct hm_catalog *catalog, const struct hm_name *service,
-                               struct hm_bytes site, hm_catalog_visit_instance *each,
-                               void *context);
 /* Like hm_catalog_instances(), for the instances of the host that hm_catalog_host_named()
  * returns, in the order of its config. */
 void hm_catalog_host_instances(const struct hm_catalog *catalog, const struct hm_name *name,

@@ -126,19 +126,15 @@ prefetch_items(const struct hm_indexed_service *offer, size_t i)
 }
 
 void hm_host_table_instances(const struct hm_catalog_entries *entries,
-                             const struct hm_name *service, struct hm_bytes site,
-                             const struct hm_addr *own, hm_catalog_visit_instance *each,
-                             void *context)
+                             const struct hm_name *service, const struct hm_addr *own,
+                             hm_catalog_visit_instance *each, void *context)
 {
     const struct hm_indexed_service *offer =
         hm_service_index_find(&entries->service_index, service);
     for (size_t i = 0; offer && i < offer->count; i++) {
         prefetch_items(offer, i);
-        const struct hm_service *one = service_of(&offer->items[i]);
-        if (!site.size ||
-            HM_FIND(one->vhosts, one->vhosts_count, its, hm_bytes_equal(its->name, site))) {
-            hm_catalog_instances_of(offer->items[i].host, one, own, each, context);
-        }
+        hm_catalog_instances_of(offer->items[i].host, service_of(&offer->items[i]), own, each,
+                                context);
     }
 }
 

@@ -61,12 +61,10 @@ void hm_host_table_remove(struct hm_catalog_entries *entries, struct hm_catalog_
  * change, whose config must still be valid. An entry without a config is not indexed. */
 void hm_host_table_reindex(struct hm_catalog_entries *entries, struct hm_catalog_entry *entry,
                            const struct hm_catalog_host *before);
-/* Calls `each` for every instance of a service that announces the virtual host `site`; an empty
- * `site` matches all instances. See hm_catalog_instances_of(). */
+/* Calls `each` for every instance of a service. See hm_catalog_instances_of(). */
 void hm_host_table_instances(const struct hm_catalog_entries *entries,
-                             const struct hm_name *service, struct hm_bytes site,
-                             const struct hm_addr *own, hm_catalog_visit_instance *each,
-                             void *context);
+                             const struct hm_name *service, const struct hm_addr *own,
+                             hm_catalog_visit_instance *each, void *context);
 /* Calls `each` for every instance of the host with this name. */
 void hm_host_table_instances_of(const struct hm_catalog_entries *entries,
                                 const struct hm_name *host, const struct hm_addr *own,

@@ -248,8 +248,7 @@ void hm_committed_instances(const struct hm_committed_hosts *hosts, const struct
                             hm_module_instance_visitor *each, void *context)
 {
     struct hm_module_listener listener = {each, context};
-    hm_host_table_instances(&hosts->entries, service, (struct hm_bytes){0}, NULL,
-                            hm_module_hosts_notify, &listener);
+    hm_host_table_instances(&hosts->entries, service, NULL, hm_module_hosts_notify, &listener);
 }
 
 void hm_committed_host_instances(const struct hm_committed_hosts *hosts, const struct hm_name *host,
