@@ -149,9 +149,8 @@ static struct hm_bytes choose_bytes(struct forgery *forgery, const struct hm_fie
         return forge_config(forgery);
     }
     if (is_named(field, "certificate")) { /* genuine, but for a control node's key */
-        uint8_t *certificate = hm_arena_alloc(&forgery->arena, HM_SIGNATURE_BYTES, 1);
-        return hm_trust_certify(attacker_find_leader(forgery->attacker)->node,
-                                forgery->view->cluster, certificate);
+        const struct hm_node *leader = attacker_find_leader(forgery->attacker)->node;
+        return hm_arena_copy(&forgery->arena, hm_trust_certify(leader, forgery->view->cluster));
     }
     if (is_named(field, "root")) {
         return (struct hm_bytes){test_root()->public_key, HM_PUBLIC_KEY_BYTES};

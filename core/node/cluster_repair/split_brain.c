@@ -76,12 +76,11 @@ bool hm_split_brain_yields(const struct hm_node *node)
 
 static void advertise_cluster(struct hm_node *node, const struct hm_addr *to, bool answer)
 {
-    uint8_t certificate[HM_SIGNATURE_BYTES];
     hm_io_queue_send(node, &(struct hm_peer){.addr = *to},
                      &HM_MSG(conflicting_cluster, .cluster = node->cluster,
                              .empty = is_empty(node->view), .name = node->config.name,
                              .addr = node->config.addr, .answer = answer,
-                             .certificate = hm_trust_certify(node, node->cluster, certificate)));
+                             .certificate = hm_trust_certify(node, node->cluster)));
 }
 
 static void advertise_to_nonmembers(struct hm_node *node)

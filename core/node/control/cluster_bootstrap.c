@@ -257,7 +257,6 @@ static void send_candidacy(struct hm_node *node, const struct hm_peer *to, uint6
                            bool answer)
 {
     const struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
-    uint8_t certificate[HM_SIGNATURE_BYTES];
     struct hm_message message =
         HM_MSG(candidacy, .call = call, .answer = answer, .name = node->config.name);
     if (node->is_control) {
@@ -266,7 +265,7 @@ static void send_candidacy(struct hm_node *node, const struct hm_peer *to, uint6
         message.candidacy.stands = cluster_bootstrap->has_announced_candidacy;
         message.candidacy.round = cluster_bootstrap->round;
         message.candidacy.promise = cluster_bootstrap->promise;
-        message.candidacy.certificate = hm_trust_certify(node, 0, certificate);
+        message.candidacy.certificate = hm_trust_certify(node, 0);
     }
     hm_io_queue_send(node, to, &message);
 }

@@ -156,8 +156,7 @@ static void save_list(struct hm_node *node)
 
 /* ---- control certificates ---- */
 
-struct hm_bytes hm_trust_certify(const struct hm_node *node, uint64_t cluster,
-                                 uint8_t out[HM_SIGNATURE_BYTES])
+struct hm_bytes hm_trust_certify(const struct hm_node *node, uint64_t cluster)
 {
     struct hm_trust *trust = node->trust;
     if (!hm_root_key_is_set(&trust->root)) {
@@ -167,8 +166,7 @@ struct hm_bytes hm_trust_certify(const struct hm_node *node, uint64_t cluster,
         hm_certificate_issue(&trust->root, cluster, &trust->key.id, trust->certificate);
         trust->certified_cluster = cluster;
     }
-    memcpy(out, trust->certificate, HM_SIGNATURE_BYTES);
-    return (struct hm_bytes){out, HM_SIGNATURE_BYTES};
+    return (struct hm_bytes){trust->certificate, HM_SIGNATURE_BYTES};
 }
 
 bool hm_trust_is_certified(const struct hm_node *node, const struct hm_sender *sender,
@@ -182,12 +180,10 @@ bool hm_trust_is_certified(const struct hm_node *node, const struct hm_sender *s
 
 void hm_trust_send_list(struct hm_node *node, const struct hm_peer *to, uint64_t call)
 {
-    uint8_t certificate[HM_SIGNATURE_BYTES];
     struct hm_message message = build_list(node);
     if (node->is_control && hm_trust_has_list(node)) {
         message.trusted_nodes.call = call;
-        message.trusted_nodes.certificate =
-            hm_trust_certify(node, node->trust->cluster, certificate);
+        message.trusted_nodes.certificate = hm_trust_certify(node, node->trust->cluster);
         hm_io_queue_send_stream(node, to, &message);
     }
 }

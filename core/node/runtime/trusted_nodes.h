@@ -28,10 +28,9 @@ void hm_trust_renew(struct hm_node *node);
 /* On a control node, sends the trusted list with this node's control certificate. `call`
  * identifies the join that this node accepts, or is 0. */
 void hm_trust_send_list(struct hm_node *node, const struct hm_peer *to, uint64_t call);
-/* Issues this node's control certificate into `out`, and returns a view of it. The result is
- * empty if this node has no root key. */
-struct hm_bytes hm_trust_certify(const struct hm_node *node, uint64_t cluster,
-                                 uint8_t out[HM_SIGNATURE_BYTES]);
+/* Returns this node's control certificate, which is valid until the next call. The result is empty
+ * if this node has no root key. */
+struct hm_bytes hm_trust_certify(const struct hm_node *node, uint64_t cluster);
 /* Returns true if `certificate` is a valid control certificate for the key that signed the
  * sender's stream. */
 bool hm_trust_is_certified(const struct hm_node *node, const struct hm_sender *sender,
