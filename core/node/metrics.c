@@ -70,11 +70,9 @@ static void report_node(struct hm_node *node, const struct hm_metric *metric)
     for (size_t i = 0; i < node->config.role_count; i++) {
         hm_buf_printf(&roles, "%s%s", i ? "," : "", node->config.roles[i].text);
     }
-    hm_buf_append(&roles, "", 1);
     snprintf(cluster, sizeof cluster, "%016llx", (unsigned long long)node->cluster);
-    const struct hm_metric_label labels[] = {{"node", node->config.name.text},
-                                             {"roles", (const char *)roles.data},
-                                             {"cluster", cluster}};
+    const struct hm_metric_label labels[] = {
+        {"node", node->config.name.text}, {"roles", hm_buf_text(&roles)}, {"cluster", cluster}};
     hm_metrics_add(node->metering->reply, metric, labels, HM_COUNT(labels), 1);
 }
 

@@ -212,12 +212,8 @@ void hm_lite_leases_set_candidates(struct hm_lite_leases *leases, hm_ms,
 void hm_lite_leases_set_suspects(struct hm_lite_leases *leases, const struct hm_id *ids,
                                  size_t count)
 {
-    for (size_t i = 0; i < leases->candidate_count; i++) {
-        leases->candidates[i].is_suspect = false;
-        for (size_t at = 0; at < count && !leases->candidates[i].is_suspect; at++) {
-            leases->candidates[i].is_suspect =
-                hm_id_equal(&ids[at], &leases->candidates[i].peer.id);
-        }
+    HM_EACH(leases->candidates, leases->candidate_count, one) {
+        one->is_suspect = HM_FIND(ids, count, id, hm_id_equal(id, &one->peer.id)) != NULL;
     }
 }
 
@@ -381,10 +377,7 @@ static void check_entries(const struct hm_lite_leases *leases, hm_ms now)
 static struct hm_addr seen_at(const struct hm_lite_leases *leases, const struct hm_addr *from)
 {
     const struct hm_lite_leases_candidate *self =
-        hm_addr_reach(from) == HM_REACH_MACHINE
-            ? HM_FIND(leases->candidates, leases->candidate_count, one,
-                      hm_id_equal(&one->peer.id, &leases->self))
-            : NULL;
+        hm_addr_reach(from) == HM_REACH_MACHINE ? hm_lite_candidate(leases, &leases->self) : NULL;
     return self ? self->peer.addr : *from;
 }
 

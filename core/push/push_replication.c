@@ -75,10 +75,10 @@ static bool counts_toward_fanout(const struct hm_pusher *push, const struct hm_p
  * Always selects this node if it has the role. */
 static void widen_reach(struct hm_pusher *push, hm_ms now, uint32_t role)
 {
-    size_t fine = 0;
     size_t left_out = 0;
-    fine += HM_SUM(push->targets, push->count, target,
-                   target->reached && (target->roles & role) && counts_toward_fanout(push, target));
+    size_t fine =
+        HM_SUM(push->targets, push->count, target,
+               target->reached && (target->roles & role) && counts_toward_fanout(push, target));
     HM_EACH(push->targets, push->count, target) {
         bool wanted = (target->roles & role) && (fine < push->config.fanout || is_self(target));
         if (wanted && !target->reached) {

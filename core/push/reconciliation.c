@@ -515,7 +515,7 @@ static void forward_configs(struct hm_reconcile *reconcile)
             continue;
         }
         tracked->is_fresh = false;
-        if (find_host(reconcile, id, &host) && host.shared && !host.committed) {
+        if (find_host(reconcile, id, &host) && is_compared(&host)) {
             HM_APPEND(hosts, count) = host;
         }
     }

@@ -12,13 +12,7 @@ bool hm_catalog_reaches(const struct hm_addr *own, const struct hm_addr *addr)
 
 void hm_catalog_drop_addresses(struct hm_host_config *config, const struct hm_addr *own)
 {
-    uint32_t count = config->addresses_count;
-    config->addresses_count = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        if (hm_catalog_reaches(own, &config->addresses[i].addr)) {
-            config->addresses[config->addresses_count++] = config->addresses[i];
-        }
-    }
+    HM_FILTER(config->addresses, config->addresses_count, one, hm_catalog_reaches(own, &one->addr));
 }
 
 struct hm_instance_facts hm_catalog_facts_of(const struct hm_catalog_host *host,

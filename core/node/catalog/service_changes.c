@@ -1,5 +1,7 @@
 #include "core/node/catalog/service_changes.h"
 
+#include "core/base/search.h"
+
 /* The services of a config, sorted by name. Services with the same name retain their order in
  * the config. */
 struct sorted_services {
@@ -88,12 +90,9 @@ static void collect_vhosts(struct vhosts *vhosts, const struct sorted_services *
 
 static void report_vhosts(struct vhosts *vhosts, hm_change_function *changed, void *context)
 {
-    hm_bytes_sort(vhosts->items, vhosts->count);
-    for (size_t i = 0; i < vhosts->count; i++) {
-        if (i == 0 || !hm_bytes_equal(vhosts->items[i - 1], vhosts->items[i])) {
-            changed(context,
-                    &(struct hm_change_note){.kind = HM_CHANGE_VHOST, .key = vhosts->items[i]});
-        }
+    size_t count = hm_bytes_sort_unique(vhosts->items, vhosts->count);
+    HM_EACH(vhosts->items, count, vhost) {
+        changed(context, &(struct hm_change_note){.kind = HM_CHANGE_VHOST, .key = *vhost});
     }
     hm_free(vhosts->items);
 }

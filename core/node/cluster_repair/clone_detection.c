@@ -54,6 +54,5 @@ bool hm_clone_detection_is_proved(struct hm_node *node, struct hm_former_address
 
 void hm_clone_detection_text(const struct hm_addr *original, char text[HM_CLONE_TEXT_BYTES])
 {
-    char addr[HM_ADDR_TEXT_BYTES];
-    snprintf(text, HM_CLONE_TEXT_BYTES, HM_PHRASE_CLONE_OF, hm_addr_format(original, addr));
+    snprintf(text, HM_CLONE_TEXT_BYTES, HM_PHRASE_CLONE_OF, HM_ADDR_TEXT(original));
 }

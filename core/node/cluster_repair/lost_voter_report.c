@@ -55,10 +55,9 @@ size_t hm_lost_voters_find_excluded(const struct hm_node *node,
 static void describe_lost(const struct hm_voter *voter, const struct hm_member *member,
                           const struct hm_lost_voter *lost, bool votes, char *text, size_t size)
 {
-    char addr[HM_ADDR_TEXT_BYTES];
+    const char *addr = HM_ADDR_TEXT(&voter->addr);
     char since[TIME_BYTES];
     struct tm parts;
-    hm_addr_format(&voter->addr, addr);
     if (member) {
         snprintf(text, size, "%s (%s) is a voter but runs without the control role",
                  member->name.text, addr);

@@ -129,7 +129,6 @@ bool hm_moved_voters_text(const struct hm_node *node, char *text, size_t size)
         hm_raft_has_quorum(node->control.raft, node->now)) {
         return false;
     }
-    char addr[HM_ADDR_TEXT_BYTES];
     HM_LOCAL(hm_buf, missed);
     size_t count = 0;
     const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
@@ -139,7 +138,7 @@ bool hm_moved_voters_text(const struct hm_node *node, char *text, size_t size)
             !hm_moved_voters_is_moving(node, &voters[i].id)) {
             hm_buf_printf(&missed, "%s%s%s%s", missed.size ? ", " : "",
                           member ? member->name.text : "", member ? " at " : "",
-                          hm_addr_format(&voters[i].addr, addr));
+                          HM_ADDR_TEXT(&voters[i].addr));
         }
     }
     snprintf(text, size,

@@ -99,12 +99,11 @@ static void note_conflict(struct hm_node *node, const struct hm_conflicting_clus
 {
     struct hm_split_brain *conflicts = node->split_brain;
     if (!is_recent(node) || conflicts->conflicting_cluster.cluster != reported->cluster) {
-        char addr[HM_ADDR_TEXT_BYTES];
         conflicts->met_at = node->now;
         hm_io_queue_log(node, HM_LOG_WARN, "another cluster has the same key",
                         "cluster=%016llx leader=%s addr=%s our_cluster=%016llx",
                         (unsigned long long)reported->cluster, reported->name.text,
-                        hm_addr_format(&reported->addr, addr), (unsigned long long)node->cluster);
+                        HM_ADDR_TEXT(&reported->addr), (unsigned long long)node->cluster);
     }
     conflicts->conflicting_cluster = *reported;
     conflicts->conflicting_cluster.certificate =
@@ -165,7 +164,6 @@ static void leave_for_other_cluster(struct hm_node *node, const struct hm_name *
 {
     HM_LOCAL(hm_buf, bytes);
     struct hm_address known = {*addr};
-    char text[HM_ADDR_TEXT_BYTES];
     hm_data_put_identity(&bytes, &(struct hm_node_identity){.id = node->id,
                                                             .name = node->config.name,
                                                             .boot = node->boot,
@@ -177,7 +175,7 @@ static void leave_for_other_cluster(struct hm_node *node, const struct hm_name *
     hm_io_queue_log(node, HM_LOG_WARN, "yielding to other cluster",
                     "leader=%s addr=%s reason=\"this cluster has only control nodes\" "
                     "next=\"quarantining the control data and joining the other cluster\"",
-                    name->text, hm_addr_format(addr, text));
+                    name->text, HM_ADDR_TEXT(addr));
     hm_phase_end(node, HM_PHASE_STOPPING, HM_STALE, node->now + STOP_MS,
                  "yielding to other cluster");
 }
@@ -254,7 +252,6 @@ bool hm_split_brain_text(const struct hm_node *node, char *text, size_t size)
 {
     const struct hm_conflicting_cluster *conflicting_cluster =
         &node->split_brain->conflicting_cluster;
-    char addr[HM_ADDR_TEXT_BYTES];
     if (!is_recent(node)) {
         return false;
     }
@@ -267,7 +264,7 @@ bool hm_split_brain_text(const struct hm_node *node, char *text, size_t size)
                    "verify that the machine is yours and that `hivemind status --all` there shows "
                    "a different `cluster`. If so, merge the clusters by restarting the other "
                    "cluster's nodes with empty data directories",
-             conflicting_cluster->name.text, hm_addr_format(&conflicting_cluster->addr, addr));
+             conflicting_cluster->name.text, HM_ADDR_TEXT(&conflicting_cluster->addr));
     return true;
 }
 

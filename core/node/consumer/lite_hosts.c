@@ -186,12 +186,9 @@ void hm_lite_hosts_submitted(struct hm_node *node, const struct hm_call *call,
     HM_LOCAL(hm_arena, arena);
     struct hm_message wrapper;
     struct hm_message request;
-    struct hm_reader in = {0};
     if (hm_message_decode_only(hm_buf_view(&call->message), HM_MSG_submit, &arena, &wrapper) ==
-        HM_OK) {
-        in = hm_reader_of(wrapper.submit.request);
-    }
-    if (hm_message_decode(&in, &arena, &request) == HM_OK) {
+            HM_OK &&
+        hm_message_decode_first(wrapper.submit.request, &arena, &request) == HM_OK) {
         bool keep = request.kind == HM_MSG_request_keep;
         const struct hm_id *id = keep ? &request.request_keep.lite.id : &request.request_lapse.id;
         const struct hm_version *version =

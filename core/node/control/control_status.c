@@ -60,16 +60,9 @@ static bool needs_leader(struct hm_node *node, const struct hm_control_query *qu
 static enum hm_status write_summary(const struct hm_node *node,
                                     const struct hm_control_reply *reply, char *text, size_t size)
 {
-    size_t voting = 0;
-    size_t silent = 0;
-    HM_EACH(reply->nodes, reply->nodes_count, one) {
-        if (one->voting) {
-            voting++;
-        }
-        if (one->voting && one->known && !one->responsive) {
-            silent++;
-        }
-    }
+    size_t voting = HM_SUM(reply->nodes, reply->nodes_count, one, one->voting);
+    size_t silent = HM_SUM(reply->nodes, reply->nodes_count, one,
+                           one->voting && one->known && !one->responsive);
     if (node->phase == HM_PHASE_FENCED) {
         snprintf(text, size, "fenced: %s", hm_generation_fence_text());
         return HM_STALE;

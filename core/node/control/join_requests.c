@@ -247,8 +247,7 @@ static bool try_joiner(struct hm_node *node, struct hm_waiting_join *waiting)
     }
     if (result == HM_REACH_OK && !hm_clone_detection_is_allowed(node, &waiting->peer, waiting->call,
                                                                 &waiting->former_address)) {
-        hm_ms next = waiting->former_address.next_at;
-        joins->reach_at = hm_min(next, joins->reach_at);
+        joins->reach_at = hm_min(waiting->former_address.next_at, joins->reach_at);
         return true;
     }
     if (result == HM_REACH_OK) {
@@ -319,14 +318,13 @@ void hm_join_requests_on_witness(struct hm_node *node, const struct hm_sender *s
         hm_io_queue_send(node, &(struct hm_peer){witness->joiner, witness->addr}, &question);
         return;
     }
-    for (size_t i = 0; i < joins->count; i++) {
-        struct hm_waiting_join *waiting = &joins->items[i];
-        if (hm_id_equal(&waiting->peer.id, &witness->joiner) && !waiting->reached) {
-            waiting->reach.reached_by++;
-            (void)try_joiner(node, waiting);
-            tick_joins(node);
-            return;
-        }
+    struct hm_waiting_join *waiting =
+        HM_FIND(joins->items, joins->count, one,
+                hm_id_equal(&one->peer.id, &witness->joiner) && !one->reached);
+    if (waiting) {
+        waiting->reach.reached_by++;
+        (void)try_joiner(node, waiting);
+        tick_joins(node);
     }
 }
 
@@ -592,21 +590,9 @@ void hm_join_requests_committed(struct hm_node *node, const struct hm_id *id)
         if (waiting.batch == 0 && hm_id_equal(&waiting.peer.id, id) &&
             read_join(&waiting, &arena, &join) && is_as_known(node, &join.join.member)) {
             hm_join_reply_send(node, &join.join, HM_OK, "");
-            hm_bytes_free(waiting.join);
-            joins->items[i--] = joins->items[--joins->count];
+            drop_waiting(joins, &joins->items[i--]);
         }
     }
-}
-
-static void drop_joins(struct hm_node *node)
-{
-    struct hm_join_requests *joins = node->join_requests;
-    for (size_t i = 0; i < joins->count; i++) {
-        hm_bytes_free(joins->items[i].join);
-    }
-    joins->count = 0;
-    joins->flush_at = HM_NEVER;
-    joins->reach_at = HM_NEVER;
 }
 
 static hm_ms joins_deadline(const struct hm_node *node)
@@ -758,9 +744,9 @@ static void init_join_requests(struct hm_node *node)
 
 static void free_joins(struct hm_node *node)
 {
-    drop_joins(node);
-    hm_free(node->join_requests->items);
-    hm_join_shedding_fini(&node->join_requests->shedding);
+    struct hm_join_requests *joins = node->join_requests;
+    HM_FREE_ALL(joins->items, joins->count, waiting, hm_bytes_free(waiting->join));
+    hm_join_shedding_fini(&joins->shedding);
 }
 
 /* Joining servers have priority only on the leader, so they cannot delay an election. */

@@ -391,18 +391,12 @@ static enum hm_status restore_announcements(const struct restore_job *restoring,
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, bytes);
     struct hm_node_announcements list = hm_restore_list_services(restoring->config, known, &arena);
-    uint32_t count = 0;
     if (list.services_count == 0) {
         return HM_OK;
     }
-    for (uint32_t i = 0; i < list.services_count; i++) {
-        struct hm_service service = list.services[i];
-        if (mark_lost_check(&service, &arena)) {
-            list.services[count++] = service;
-        }
-    }
-    hm_message_encode(
-        &bytes, &HM_MSG(node_announcements, .services = list.services, .services_count = count));
+    HM_FILTER(list.services, list.services_count, service, mark_lost_check(service, &arena));
+    hm_message_encode(&bytes, &HM_MSG(node_announcements, .services = list.services,
+                                      .services_count = list.services_count));
     return write_file(restoring, HM_RESTORE_ANNOUNCEMENTS, &bytes);
 }
 

@@ -114,10 +114,9 @@ static void add_control_fields(struct hm_node *node)
     struct hm_excluded_voter left[HM_RAFT_VOTERS_MAX];
     count = node->generation ? hm_lost_voters_find_excluded(node, left) : 0;
     for (size_t i = 0; i < count; i++) {
-        char addr[HM_ADDR_TEXT_BYTES];
         if (left[i].is_missing && !hm_members_find_addr(&node->view->members, &left[i].addr)) {
             hm_buf_printf(&fenced, "%s%s (%s)", fenced.size ? ", " : "", left[i].name.text,
-                          hm_addr_format(&left[i].addr, addr));
+                          HM_ADDR_TEXT(&left[i].addr));
         }
     }
     if (fenced.size) {
@@ -161,13 +160,12 @@ static void add_broken_links_field(struct hm_node *node)
 void hm_query_on_status_query(struct hm_node *node, const struct hm_request *request)
 {
     char text[1024];
-    char addr[HM_ADDR_TEXT_BYTES];
     HM_LOCAL(hm_buf, condition_names);
     unsigned conditions;
     enum hm_status status = hm_health_describe(node, text, sizeof text, &conditions);
     hm_node_conditions_print(conditions, &condition_names);
     add_field(node, "name", "%s", node->config.name.text);
-    add_field(node, "addr", "%s", hm_addr_format(&node->config.addr, addr));
+    add_field(node, "addr", "%s", HM_ADDR_TEXT(&node->config.addr));
     add_field(node, "release", "%s", HM_VERSION);
     add_hold_field(node);
     add_field(node, "phase", "%s", hm_health_phase_text(node));

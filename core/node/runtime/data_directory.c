@@ -139,11 +139,7 @@ struct hm_addr hm_node_last_address(struct hm_bytes identity)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_node_identity was;
-    struct hm_addr addr = {0};
-    if (hm_data_get_identity(identity, &arena, &was)) {
-        addr = was.addr;
-    }
-    return addr;
+    return hm_data_get_identity(identity, &arena, &was) ? was.addr : (struct hm_addr){0};
 }
 
 uint64_t hm_node_last_cluster(struct hm_bytes identity)

@@ -417,9 +417,8 @@ void hm_joining_unsealed(struct hm_node *node, const struct hm_addr *addr)
 static void note_reason(struct hm_node *node, enum hm_status status, struct hm_bytes reason,
                         const char *obstacle)
 {
-    const struct hm_buf *why = &node->joining->why;
-    bool same = why->size == reason.size && memcmp(why->data, reason.data, reason.size) == 0;
-    hm_io_queue_log(node, same && why->size ? HM_LOG_DEBUG : HM_LOG_WARN, "join refused",
+    bool is_repeated = reason.size && hm_bytes_equal(hm_buf_view(&node->joining->why), reason);
+    hm_io_queue_log(node, is_repeated ? HM_LOG_DEBUG : HM_LOG_WARN, "join refused",
                     "status=%s reason=\"%.*s\" next=\"retrying\"", hm_status_name(status),
                     HM_TEXT(reason));
     keep_reason(node, reason, obstacle);
