@@ -38,20 +38,15 @@ static void notify_record(struct hm_node *node, const struct hm_id *host)
                                                         .key = hm_bytes_of_text(HM_ID_TEXT(host))});
 }
 
-/* Handles the start or the end of the removal brake for a failed host. */
-static void brake_changed(struct hm_node *node, const struct hm_change *change)
+static void record_changed(struct hm_node *node, const struct hm_change *change)
 {
     struct hm_id host;
+    /* The removal brake for a failed host may have started or ended. */
     if (hm_name_is(&change->scope, HM_SCOPE_BRAKED) &&
         hm_id_parse((const char *)change->key.data, change->key.size, &host)) {
         hm_lite_leases_braked(&node->lite_leases, &host, change->present);
         refresh_host(node, &host);
     }
-}
-
-static void record_changed(struct hm_node *node, const struct hm_change *change)
-{
-    brake_changed(node, change);
     if (node->catalog) {
         hm_catalog_record(node->catalog, &change->scope, change->key, node->now);
     }

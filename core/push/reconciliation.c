@@ -88,10 +88,8 @@ static void untrack_host(struct hm_reconcile *reconcile, uint32_t slot)
     uint32_t last = (uint32_t)--reconcile->tracked_count;
     struct hm_index *index = &reconcile->tracked_by_id;
     hm_index_remove(index, hm_hash_id(0, &reconcile->tracked[slot].id), slot);
-    if (slot != last) {
-        hm_index_move(index, hm_hash_id(0, &reconcile->tracked[last].id), last, slot);
-        reconcile->tracked[slot] = reconcile->tracked[last];
-    }
+    reconcile->tracked[slot] = reconcile->tracked[last];
+    hm_index_move(index, hm_hash_id(0, &reconcile->tracked[slot].id), last, slot);
 }
 
 /* The hosts that are compared at one moment, with their checksums. */

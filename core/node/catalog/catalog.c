@@ -819,14 +819,12 @@ bool hm_catalog_vhost(const struct hm_catalog *catalog, struct hm_bytes vhost,
 {
     const struct hm_record *record = hm_records_of(&catalog->view->records, HM_SCOPE_VHOSTS, vhost);
     struct hm_vacant_vhost reserved;
-    for (size_t i = 0; !record && i < catalog->withdrawn_count; i++) {
-        if (hm_bytes_equal(catalog->withdrawn[i].vhost, vhost)) {
-            bool is_reserved = hm_view_reserved(catalog->view, vhost, &reserved);
-            if (is_reserved) {
-                *service = reserved.service;
-            }
-            return is_reserved;
-        }
+    if (!record &&
+        HM_FIND(catalog->withdrawn, catalog->withdrawn_count, one,
+                hm_bytes_equal(one->vhost, vhost)) &&
+        hm_view_reserved(catalog->view, vhost, &reserved)) {
+        *service = reserved.service;
+        return true;
     }
     return record && hm_name_set(service, (const char *)record->value.data, record->value.size);
 }

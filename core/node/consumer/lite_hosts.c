@@ -77,10 +77,8 @@ static void forget_lite_host(struct hm_node *node, const struct hm_id *id, bool 
 
 void hm_lite_hosts_on_event(struct hm_node *node, const struct hm_message *body)
 {
-    const struct hm_id *id;
     if (body->kind == HM_MSG_lite_kept) {
         const struct hm_lite *lite = &body->lite_kept.lite;
-        id = &lite->id;
         if (node->catalog) {
             hm_catalog_refresh_lite(node->catalog, &lite->name);
         }
@@ -88,7 +86,7 @@ void hm_lite_hosts_on_event(struct hm_node *node, const struct hm_message *body)
         hm_reconcile_drop_other_boots(&node->reconcile, &body->lite_kept.state);
         hm_reconcile_admit(&node->reconcile, node->now, &lite->id);
     } else {
-        id = &body->lite_gone.id;
+        const struct hm_id *id = &body->lite_gone.id;
         if (node->catalog) {
             hm_catalog_refresh(node->catalog, id);
         }

@@ -32,13 +32,12 @@ static void request_witness_probes(struct hm_node *node, const struct hm_peer *j
         const struct hm_member *member = hm_members_at(members, numbers[i]);
         if (hm_id_equal(&member->id, &node->id)) {
             reach->reached_by++;
-            reach->witnesses++;
         } else {
             struct hm_message request =
                 HM_MSG(witness, .call = call, .joiner = joiner->id, .addr = joiner->addr);
             hm_io_queue_send(node, &(struct hm_peer){member->id, member->addr}, &request);
-            reach->witnesses++;
         }
+        reach->witnesses++;
     }
 }
 

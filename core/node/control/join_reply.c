@@ -24,11 +24,6 @@ static void add_indexed(struct hm_joined *digest, struct hm_index *index,
     }
 }
 
-static bool has_one_of(const struct hm_member *member, const struct hm_label *roles, uint32_t count)
-{
-    return HM_FIND(roles, count, role, hm_member_has_role(member, role->name.text)) != NULL;
-}
-
 static void fill_digest(const struct hm_node *node, const struct hm_join *join,
                         struct hm_arena *arena, struct hm_joined *digest)
 {
@@ -63,8 +58,9 @@ static void fill_digest(const struct hm_node *node, const struct hm_join *join,
         struct hm_members_walk walk = {0};
         const struct hm_member *member;
         while ((member = hm_members_next(members, join->wanted[i].name.text, &walk))) {
-            if (!has_one_of(member, join->wanted, i) &&
-                !is_in_digest(digest, &slice, &member->id)) {
+            bool has_earlier_role =
+                HM_FIND(join->wanted, i, role, hm_member_has_role(member, role->name.text));
+            if (!has_earlier_role && !is_in_digest(digest, &slice, &member->id)) {
                 digest->members[digest->members_count++] = *member;
             }
         }

@@ -28,12 +28,6 @@
 #define RELEASE_AGAIN_MS  50u /* after a request, which may have released only one batch */
 #define RESERVED_EVERY_MS 10000u
 
-static struct hm_peer peer_at(const struct hm_members *members, uint32_t number)
-{
-    const struct hm_member *member = hm_members_at(members, number);
-    return (struct hm_peer){member->id, member->addr};
-}
-
 static size_t list_observers(void *context, const struct hm_id *target,
                              bool (*is_live)(void *live_context, const struct hm_id *id),
                              void *live_context, struct hm_peer *out, size_t capacity)
@@ -44,7 +38,8 @@ static size_t list_observers(void *context, const struct hm_id *target,
     size_t count = hm_rings_observers(&members->rings, target, is_live, live_context, numbers,
                                       capacity < HM_RINGS_MAX ? capacity : HM_RINGS_MAX);
     for (size_t i = 0; i < count; i++) {
-        out[i] = peer_at(members, numbers[i]);
+        const struct hm_member *member = hm_members_at(members, numbers[i]);
+        out[i] = (struct hm_peer){member->id, member->addr};
     }
     return count;
 }

@@ -80,14 +80,10 @@ static bool targets_event_log(const struct hm_message *message)
  * only queries through this path. */
 static const struct hm_named_log *log_of(const struct hm_node *node, struct hm_message *message)
 {
-    const struct hm_name *name = name_of(message);
     if (!targets_event_log(message)) {
-        return hm_named_logs_find(node, name);
+        return hm_named_logs_find(node, name_of(message));
     }
-    if (node->control.logs) {
-        return hm_named_logs_event_log(node);
-    }
-    return NULL;
+    return node->control.logs ? hm_named_logs_event_log(node) : NULL;
 }
 
 /* Decodes the request of a call. `out` points into the call. */
@@ -223,6 +219,7 @@ static void change_voters_locally(struct hm_node *node, const struct hm_call *ca
 static void execute_locally(struct hm_node *node, struct hm_call *call,
                             const struct hm_named_log *named, const struct hm_message *message)
 {
+    uint64_t token = call->user;
     enum hm_status status = HM_OK;
     if (message->kind == HM_MSG_log_write) {
         status =
@@ -237,12 +234,10 @@ static void execute_locally(struct hm_node *node, struct hm_call *call,
         change_voters_locally(node, call, named, &message->log_change);
         return;
     } else if (message->kind == HM_MSG_log_list) {
-        uint64_t token = call->user;
         end_call(node, call->id, HM_OK);
         hm_log_admin_reply_logs(node, token, named);
         return;
     } else {
-        uint64_t token = call->user;
         end_call(node, call->id, HM_OK);
         hm_log_admin_reply_members(node, token, named);
         return;

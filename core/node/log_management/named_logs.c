@@ -162,10 +162,7 @@ static struct hm_named_log *open_log(struct hm_node *node, const struct hm_log_r
         return NULL; /* the log belongs to a role that this node does not have */
     }
     struct hm_participant *participant = hm_logs_open(node->control.logs, node->now, &config);
-    if (!participant) {
-        return NULL;
-    }
-    return add_log(node, record->id, participant);
+    return participant ? add_log(node, record->id, participant) : NULL;
 }
 
 /* Initializes the log if this node is among the voters in its record. Otherwise, or if the log
@@ -321,21 +318,13 @@ static void handle_notice(struct hm_node *node, struct hm_named_log *named,
 void hm_named_logs_on_effect(struct hm_node *node, const struct hm_log_effect *effect)
 {
     struct hm_named_log *named = hm_named_logs_at(node, effect->log);
-    if (!named) {
-        return;
-    }
-    switch (effect->kind) {
-    case HM_LOG_NOTICE:
+    if (named && effect->kind == HM_LOG_NOTICE) {
         handle_notice(node, named, effect);
-        break;
-    case HM_LOG_BROKEN:
+    } else if (named && effect->kind == HM_LOG_BROKEN) {
         hm_io_queue_log(
             node, HM_LOG_ERROR, "cannot decode log entry",
             "log=%s index=%llu consequence=\"this node applies no further entries of this log\"",
             named->name.text, (unsigned long long)effect->number);
-        break;
-    default:
-        break;
     }
 }
 

@@ -468,12 +468,6 @@ bool hm_known_members_is_digest_stale(struct hm_node *node, const struct hm_join
     return false;
 }
 
-static void init_slices(struct hm_node *node)
-{
-    node->known_members->fresh_at = HM_NEVER;
-    node->known_members->seek_at = HM_NEVER;
-}
-
 /* Also starts SWIM, which probes the members of the slice. */
 static void start_slices(struct hm_node *node)
 {
@@ -511,7 +505,7 @@ bool hm_known_members_is_refresh_call(const struct hm_node *node, uint64_t call)
 
 const struct hm_subsystem hm_subsystem_known_members = {
     .size = sizeof(struct hm_known_members),
-    .init = init_slices,
+    .init = hm_known_members_cancel_refresh,
     .start = start_slices,
     .pump = refresh_slices,
 };

@@ -88,44 +88,45 @@ void hm_view_refresh_on_member(struct hm_node *node, const struct hm_sender *sen
 
 static void tick_fresh_slice(struct hm_node *node)
 {
+    struct hm_known_members *slices = node->known_members;
     struct hm_peer control;
-    if (node->now < node->known_members->fresh_at || node->phase != HM_PHASE_MEMBER) {
+    if (node->now < slices->fresh_at || node->phase != HM_PHASE_MEMBER) {
         return;
     }
     if (hm_trust_has_unverified_members(node)) { /* unverified members may hide the control nodes */
-        node->known_members->fresh_at =
+        slices->fresh_at =
             node->now + REFRESH_RETRY_MS + hm_random_below(&node->random, REFRESH_RETRY_MS);
         if (hm_trust_pick_control(node, &control)) {
-            node->known_members->fresh_call = hm_joining_send(node, &control);
+            slices->fresh_call = hm_joining_send(node, &control);
         }
-        if (node->known_members->fresh_tries++ % 2) { /* the control nodes may have changed */
+        if (slices->fresh_tries++ % 2) { /* the control nodes may have changed */
             hm_joining_send_soon(node, NULL);
         }
         return;
     }
     /* If the node is isolated or does not urgently need a new slice, it remains a member and
      * retries at a low rate. */
-    if (node->now >= node->known_members->seek_at || node->known_members->fresh_can_wait) {
-        node->known_members->fresh_at = node->now + REFRESH_SLOW_RETRY_MS +
-                                        hm_random_below(&node->random, REFRESH_SLOW_RETRY_MS);
+    if (node->now >= slices->seek_at || slices->fresh_can_wait) {
+        slices->fresh_at = node->now + REFRESH_SLOW_RETRY_MS +
+                           hm_random_below(&node->random, REFRESH_SLOW_RETRY_MS);
         seek_cluster(node);
         return;
     }
-    bool uses_long_interval = node->known_members->fresh_by_joining;
-    if (node->known_members->fresh_tries++ >= REFRESH_TRIES && !uses_long_interval) {
-        node->known_members->fresh_at = HM_NEVER;
-        node->known_members->fresh_by_joining = true;
+    bool uses_long_interval = slices->fresh_by_joining;
+    if (slices->fresh_tries++ >= REFRESH_TRIES && !uses_long_interval) {
+        slices->fresh_at = HM_NEVER;
+        slices->fresh_by_joining = true;
         hm_phase_enter(node, HM_PHASE_JOINING, "no control node sent a member list");
         return;
     }
     hm_ms wait = uses_long_interval ? REFRESH_SLOW_RETRY_MS : REFRESH_RETRY_MS;
-    node->known_members->fresh_at = node->now + wait + hm_random_below(&node->random, wait);
-    node->known_members->fresh_at += hm_peers_spread_retry(node, node->known_members->fresh_tries);
+    slices->fresh_at = node->now + wait + hm_random_below(&node->random, wait);
+    slices->fresh_at += hm_peers_spread_retry(node, slices->fresh_tries);
     if (hm_trust_pick_control(node, &control)) {
         control = hm_moved_voters_locate(node, &control);
-        node->known_members->fresh_call = hm_joining_send(node, &control);
-        if (!node->known_members->first_call) {
-            node->known_members->first_call = node->known_members->fresh_call;
+        slices->fresh_call = hm_joining_send(node, &control);
+        if (!slices->first_call) {
+            slices->first_call = slices->fresh_call;
         }
     }
 }
@@ -159,17 +160,16 @@ static bool knows_members(const struct hm_node *node, const struct hm_joined *di
  * config again. */
 bool hm_view_refresh_on_digest(struct hm_node *node, const struct hm_joined *digest)
 {
+    struct hm_known_members *slices = node->known_members;
     /* A control node responds to a forwarded join by requesting a new, direct join. A slow
      * control node responds to an attempt after this node has made the next attempt. */
-    uint64_t first_call = node->known_members->first_call ? node->known_members->first_call
-                                                          : node->known_members->fresh_call;
+    uint64_t first_call = slices->first_call ? slices->first_call : slices->fresh_call;
     bool is_later = digest->call >= first_call && hm_joining_is_own_call(node, digest->call);
     /* Other nodes can trigger joins from this node, and each response would replace all members. */
-    bool is_unsolicited = node->known_members->fresh_can_wait &&
-                          node->known_members->answered_call == node->known_members->fresh_call;
-    bool wants_digest = node->phase == HM_PHASE_MEMBER &&
-                        node->known_members->fresh_at != HM_NEVER && !is_unsolicited;
-    bool is_response = digest->call == node->known_members->fresh_call || is_later;
+    bool is_unsolicited = slices->fresh_can_wait && slices->answered_call == slices->fresh_call;
+    bool wants_digest =
+        node->phase == HM_PHASE_MEMBER && slices->fresh_at != HM_NEVER && !is_unsolicited;
+    bool is_response = digest->call == slices->fresh_call || is_later;
     bool is_usable = digest->status == HM_OK && digest->is_complete &&
                      digest->cluster == node->cluster && digest->generation == node->generation;
     if (!wants_digest || !is_response || !is_usable ||
@@ -179,8 +179,8 @@ bool hm_view_refresh_on_digest(struct hm_node *node, const struct hm_joined *dig
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
     uint64_t joined = own ? own->joined : 0;
     bool has_new_members = !knows_members(node, digest);
-    node->known_members->fresh_at = HM_NEVER;
-    node->known_members->answered_call = node->known_members->fresh_call;
+    slices->fresh_at = HM_NEVER;
+    slices->answered_call = slices->fresh_call;
     hm_known_members_apply_digest(node, digest);
     own = hm_members_find(&node->view->members, &node->id);
     if (own && own->joined != joined) {

@@ -105,6 +105,15 @@ bool hm_joining_is_clone(const struct hm_node *node)
     return node->phase == HM_PHASE_JOINING && node->joining->is_clone;
 }
 
+static void keep_reason(struct hm_node *node, struct hm_bytes reason, const char *obstacle)
+{
+    node->joining->obstacle = obstacle;
+    node->joining->conditions = 0;
+    node->joining->is_revoked = false;
+    node->joining->is_clone = false;
+    hm_buf_set(&node->joining->why, reason);
+}
+
 void hm_joining_begin(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
@@ -112,13 +121,9 @@ void hm_joining_begin(struct hm_node *node)
     joining->backoff_ms = BACKOFF_FIRST_MS;
     joining->immediate_attempts = 0;
     joining->skips_backoff = joining->by_datagram = joining->by_stream = joining->connects = false;
-    joining->obstacle = NULL;
-    joining->conditions = 0;
-    joining->is_revoked = false;
-    joining->is_clone = false;
     joining->is_queued = false;
     joining->ignored_since = 0;
-    hm_buf_clear(&joining->why);
+    keep_reason(node, (struct hm_bytes){0}, NULL);
 }
 
 void hm_joining_send_soon(struct hm_node *node, const struct hm_addr *destination)
@@ -367,15 +372,6 @@ void hm_joining_on_member(struct hm_node *node, const struct hm_peer *member)
         joining->accept_caller_at = node->now + ANSWER_MS;
         joining->caller = member->addr;
     }
-}
-
-static void keep_reason(struct hm_node *node, struct hm_bytes reason, const char *obstacle)
-{
-    node->joining->obstacle = obstacle;
-    node->joining->conditions = 0;
-    node->joining->is_revoked = false;
-    node->joining->is_clone = false;
-    hm_buf_set(&node->joining->why, reason);
 }
 
 bool hm_joining_is_unanswered(const struct hm_node *node)
