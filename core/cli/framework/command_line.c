@@ -23,13 +23,6 @@ static int print_use(char *out, size_t size, const struct hm_command *command)
                     command->words ? command->words : "");
 }
 
-/* Returns the commands that modules add to the group: all, or the command called `name`. */
-static const struct hm_command *const *others_of(const struct hm_command *group, const char *name)
-{
-    static const struct hm_command *const none[] = {NULL};
-    return group->module_commands ? group->module_commands(name) : none;
-}
-
 /* Returns the index of the command called `name`, or `count` if there is none. */
 static size_t find_index(const struct hm_command *const *commands, size_t count, const char *name)
 {
@@ -52,7 +45,7 @@ const struct hm_command *const *hm_command_all(const struct hm_command *group)
         HM_ASSERT(count < COMMANDS_MAX);
         all[count++] = *verb;
     }
-    for (const struct hm_command *const *verb = others_of(group, NULL);
+    for (const struct hm_command *const *verb = group->module_commands(NULL);
          *verb && count < COMMANDS_MAX; verb++) {
         if (find_index(all, count, (*verb)->name) == count) {
             const char *next = (*verb)->listed_before;
@@ -179,7 +172,7 @@ static const struct hm_command *find_command(const struct hm_command *group, con
             return *verb;
         }
     }
-    return *others_of(group, word);
+    return group->module_commands ? *group->module_commands(word) : NULL;
 }
 
 /* Returns whether `hivemind help WORDS` refers to the manual instead of a command. If a command and

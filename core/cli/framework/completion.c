@@ -71,7 +71,7 @@ static void print_listed(const struct line *line, const char *const list[2], con
 static const struct {
     const char *value;   /* name of the argument, such as "NAME" */
     const char *scope;   /* the command, group or option that this row applies to; NULL: all */
-    const char *words;   /* choices as "a|b"; if `list` is set, the description of the candidates */
+    const char *words;   /* the description of the candidates, or FILES if `list` is not set */
     const char *list[2]; /* a command whose output lists the candidates */
 } kinds[] = {
     {"NAME", "announce", "service", {"services"}},
@@ -147,10 +147,8 @@ static void print_values(const struct line *line, const char *value, const char 
         }
         if (kinds[i].list[0]) {
             print_listed(line, kinds[i].list, kinds[i].words, before, start);
-        } else if (strcmp(kinds[i].words, FILES) == 0) {
-            puts(FILES);
         } else {
-            print_words(kinds[i].words, before, start);
+            puts(FILES);
         }
         return;
     }

@@ -173,9 +173,7 @@ static void flush_paragraph(struct renderer *renderer)
 
 static void continue_paragraph(struct renderer *renderer, struct hm_bytes text)
 {
-    for (size_t i = 0; i < text.size; i++) {
-        hm_put_u8(&renderer->words, text.data[i]);
-    }
+    hm_buf_append(&renderer->words, text.data, text.size);
     hm_put_u8(&renderer->words, ' ');
 }
 

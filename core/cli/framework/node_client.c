@@ -159,26 +159,6 @@ const struct hm_member_view *hm_client_find_self(const struct hm_members_reply *
                    memmem(one->state.data, one->state.size, "self", 4));
 }
 
-int hm_print_no_response(enum hm_status status, uint32_t waited_ms)
-{
-    switch (status) {
-    case HM_TIMEOUT:
-        hm_print_error("the node did not respond within %u ms. Use --timeout to wait longer",
-                       waited_ms);
-        return EXIT_UNREACHABLE;
-    case HM_BAD_BYTES:
-        hm_print_error(
-            "cannot parse the node's response. Check that the node runs the same version "
-            "as this command (" HM_VERSION ")");
-        return EXIT_FAILED;
-    default:
-        hm_print_error(
-            "the node closed the connection, possibly because it is restarting. Check the "
-            "node's log");
-        return EXIT_UNREACHABLE;
-    }
-}
-
 int hm_client_request(struct hm_client *client, const struct hm_message *request, uint32_t wait_ms,
                       enum hm_message_kind want, struct hm_message *reply)
 {

@@ -97,14 +97,31 @@ bool hm_succeeded_or_report(enum hm_status status, struct hm_buf *error)
     return status == HM_OK;
 }
 
-int hm_print_status_error(uint16_t status, struct hm_bytes reason)
+int hm_print_no_response(enum hm_status status, uint32_t waited_ms)
 {
-    const char *text = hm_status_text((enum hm_status)status);
-    if (status == HM_OK) { /* the response has an unexpected kind */
+    switch (status) {
+    case HM_TIMEOUT:
+        hm_print_error("the node did not respond within %u ms. Use --timeout to wait longer",
+                       waited_ms);
+        return EXIT_UNREACHABLE;
+    case HM_BAD_BYTES:
         hm_print_error(
             "cannot parse the node's response. Check that the node runs the same version "
             "as this command (" HM_VERSION ")");
         return EXIT_FAILED;
+    default:
+        hm_print_error(
+            "the node closed the connection, possibly because it is restarting. Check the "
+            "node's log");
+        return EXIT_UNREACHABLE;
+    }
+}
+
+int hm_print_status_error(uint16_t status, struct hm_bytes reason)
+{
+    const char *text = hm_status_text((enum hm_status)status);
+    if (status == HM_OK) { /* the response has an unexpected kind */
+        return hm_print_no_response(HM_BAD_BYTES, 0);
     }
     if (reason.size && status == HM_CONFLICT) { /* not every conflict is with a newer change */
         hm_print_error("%.*s", HM_TEXT(reason));

@@ -534,10 +534,7 @@ enum hm_status hm_settings_read_root_key(const struct hm_settings *settings,
                                          struct hm_buf *message)
 {
     HM_LOCAL(hm_buf, reason);
-    const struct hm_module *const *control = HM_FIND(settings->modules, settings->module_count, one,
-                                                     strcmp((*one)->name, "control") == 0);
-    const struct hm_conf_node *section =
-        control ? settings->sections[control - settings->modules] : NULL;
+    const struct hm_conf_node *section = hm_settings_section(settings, "control");
     const char *path = section ? hm_conf_text(section, "root_key") : NULL;
     if (!path) {
         return HM_OK;

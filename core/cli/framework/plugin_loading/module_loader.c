@@ -120,8 +120,7 @@ static void prefer_control_file(struct hm_buf *path)
     hm_buf_printf(&control_path, "%.*s" CONTROL_SUFFIX, (int)(path->size - strlen(SUFFIX)),
                   hm_buf_text(path));
     if (access(hm_buf_text(&control_path), F_OK) == 0) {
-        hm_buf_clear(path);
-        hm_buf_append_text(path, hm_buf_text(&control_path));
+        hm_buf_set(path, hm_buf_view(&control_path));
     }
 }
 
@@ -234,9 +233,6 @@ bool hm_loader_can_load(const char *name, struct hm_buf *why)
 
 static const void *find_builtin_export(const struct hm_builtin *builtin, const char *symbol)
 {
-    if (strcmp(symbol, "hm_host_extension") == 0) {
-        return builtin->host_extension;
-    }
     const struct {
         const char *symbol;
         const void *address;
@@ -244,6 +240,7 @@ static const void *find_builtin_export(const struct hm_builtin *builtin, const c
         {"hm_admin", builtin->admin},
         {"hm_commands", builtin->commands},
         {"hm_control_hooks", builtin->control_hooks},
+        {"hm_host_extension", builtin->host_extension},
         {"hm_http_routes", builtin->http_routes},
     };
     for (size_t i = 0; i < HM_COUNT(exports); i++) {
