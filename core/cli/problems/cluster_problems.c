@@ -89,7 +89,7 @@ static void check_health(struct report *report)
         }
         hm_problem_set_command(&report->list, &report->own, "hivemind doctor");
     }
-    struct hm_bytes older = hm_cluster_survey_status_field(survey, "control.older");
+    struct hm_bytes older = hm_status_field(&survey->status, "control.older");
     if (older.size) {
         hm_problem_list_add(&report->list, HM_PROBLEM_OLDER_RELEASE, "",
                             "some members run an older release");
@@ -281,6 +281,15 @@ static void track_route(struct report *report, const struct hm_route_summary *ro
     hm_problem_list_track(&report->list, "parent", "%s", route->service.text);
 }
 
+static void add_service_down(struct report *report, const struct hm_name *service,
+                             enum hm_cause cause)
+{
+    hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, service->text, "service %s is down",
+                        service->text);
+    set_cause(report, cause);
+    track_outage(report, service->text);
+}
+
 /* `subject` is the service or one of its virtual hosts. */
 static void report_exclusion(struct report *report, enum hm_problem_kind kind, const char *service,
                              const char *subject)
@@ -303,9 +312,7 @@ static void check_drained_service(struct report *report, const struct hm_name *s
         return;
     }
     const char *name = service->text;
-    hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, name, "service %s is down", name);
-    set_cause(report, cause);
-    track_outage(report, name);
+    add_service_down(report, service, cause);
     hm_problem_set_detail(&report->list,
                           "%s, and the other instances are drained. Restore the instance, or run "
                           "`hivemind undrain` on a standby. If the service was retired, run "
@@ -339,10 +346,7 @@ static void check_service(struct report *report, const struct hm_service_summary
                             "service %s: %zu of %zu instances unhealthy", name, faulty->count,
                             service->count);
     } else {
-        hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, name, "service %s is down",
-                            name);
-        set_cause(report, cause);
-        track_outage(report, name);
+        add_service_down(report, &service->name, cause);
     }
     hm_problem_set_detail(&report->list, "%.*s%s", HM_TEXT(faulty->reasons),
                           faulty->count > HM_FAULTY_NAMED_MAX ? "; and more" : "");
@@ -364,15 +368,6 @@ static bool mark_missing_service(const struct report *report, json_t *seen,
     return true;
 }
 
-static void add_missing_service(struct report *report, const struct hm_name *service,
-                                enum hm_cause cause)
-{
-    hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, service->text, "service %s is down",
-                        service->text);
-    set_cause(report, cause);
-    track_outage(report, service->text);
-}
-
 /* Reports a service without instances, once. `host` is its last host; NULL: not known. */
 static void check_lost_service(struct report *report, json_t *seen, const struct hm_name *service,
                                const struct hm_departure *host)
@@ -380,7 +375,7 @@ static void check_lost_service(struct report *report, json_t *seen, const struct
     if (!mark_missing_service(report, seen, service)) {
         return;
     }
-    add_missing_service(report, service, HM_CAUSE_HOST_FAILED);
+    add_service_down(report, service, HM_CAUSE_HOST_FAILED);
     if (host) {
         hm_problem_set_detail(&report->list, "its host %s %s at %s, and no instance is left",
                               host->name.text, describe_outage(host), HM_TIME_TEXT(host->time_ms));
@@ -420,7 +415,7 @@ static void check_unresponsive_services(struct report *report)
         return;
     }
     HM_EACH(all->unresponsive_services, all->unresponsive_service_count, service) {
-        add_missing_service(report, service, HM_CAUSE_UNRESPONSIVE);
+        add_service_down(report, service, HM_CAUSE_UNRESPONSIVE);
         hm_problem_set_detail(&report->list, "the hosts of all its working instances do not "
                                              "respond. They may be paused or overloaded");
         hm_problem_set_command(&report->list, NULL, "hivemind services %s", service->text);
@@ -432,7 +427,7 @@ static void check_absent_service(struct report *report, json_t *seen, const stru
     if (!mark_missing_service(report, seen, service)) {
         return;
     }
-    add_missing_service(report, service, HM_CAUSE_NO_INSTANCE);
+    add_service_down(report, service, HM_CAUSE_NO_INSTANCE);
     hm_problem_set_detail(&report->list,
                           "no instance is left, so its declared sites return status 502. Register "
                           "the service again. If it was retired, delete its sites, or run "
@@ -618,7 +613,7 @@ static void check_modules(struct report *report)
 json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_ms)
 {
     struct report report = {.survey = survey, .now_ms = now_ms};
-    struct hm_bytes own = hm_cluster_survey_status_field(survey, "name");
+    struct hm_bytes own = hm_status_field(&survey->status, "name");
     (void)!hm_name_set(&report.own, (const char *)own.data, own.size);
     report.failed_count = hm_failed_nodes_list(survey, now_ms, &report.failed);
     hm_problem_list_init(&report.list);

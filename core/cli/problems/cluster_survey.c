@@ -11,14 +11,6 @@
 
 #define ROLE_TIMEOUT_MS 2000u
 
-struct hm_bytes hm_cluster_survey_status_field(const struct hm_cluster_survey *survey,
-                                               const char *key)
-{
-    const struct hm_pair *field = HM_FIND(survey->status.details, survey->status.details_count, one,
-                                          hm_text_is(one->key, key));
-    return field ? field->value : hm_bytes_of_text("");
-}
-
 bool hm_cluster_survey_lacks_quorum(const struct hm_cluster_survey *survey)
 {
     return survey->status.status == HM_NO_QUORUM || survey->control.status == HM_NO_QUORUM;

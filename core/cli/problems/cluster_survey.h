@@ -65,9 +65,6 @@ bool hm_cluster_survey_next_query(struct hm_cluster_survey *survey, struct hm_me
  * missing reply is recorded in `errors`, and the survey continues. */
 void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
                                     const struct hm_message *reply);
-/* Returns a field of the surveyed node's status; empty if there is no such field. */
-struct hm_bytes hm_cluster_survey_status_field(const struct hm_cluster_survey *survey,
-                                               const char *key);
 /* If the control plane has not responded, both functions can return false. */
 bool hm_cluster_survey_has_quorum(const struct hm_cluster_survey *survey);
 bool hm_cluster_survey_lacks_quorum(const struct hm_cluster_survey *survey);

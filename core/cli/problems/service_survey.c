@@ -5,6 +5,14 @@
 
 #include <string.h>
 
+static void put_entry(json_t **map, const char *key, json_t *value)
+{
+    if (!*map) {
+        *map = json_object();
+    }
+    json_object_set_new_nocheck(*map, key, value);
+}
+
 static bool has_name(const json_t *set, const struct hm_name *name)
 {
     return json_object_get(set, hm_name_lower(name).text) != NULL;
@@ -16,10 +24,7 @@ static bool add_name(json_t **set, const struct hm_name *name)
     if (has_name(*set, name)) {
         return false;
     }
-    if (!*set) {
-        *set = json_object();
-    }
-    json_object_set_new_nocheck(*set, hm_name_lower(name).text, json_true());
+    put_entry(set, hm_name_lower(name).text, json_true());
     return true;
 }
 
@@ -74,11 +79,8 @@ static struct hm_service_summary *find_summary(struct hm_service_survey *survey,
     if (survey->service_count == 0 ||
         !hm_name_equal_nocase(&survey->services[survey->service_count - 1].name,
                               &instance->service)) {
-        if (!survey->service_names) {
-            survey->service_names = json_object();
-        }
-        json_object_set_new_nocheck(survey->service_names, hm_name_lower(&instance->service).text,
-                                    json_integer((json_int_t)survey->service_count));
+        put_entry(&survey->service_names, hm_name_lower(&instance->service).text,
+                  json_integer((json_int_t)survey->service_count));
         HM_APPEND(survey->services, survey->service_count) =
             (struct hm_service_summary){.name = instance->service, .first_host = instance->host};
     }
@@ -102,10 +104,7 @@ static bool add_expired_outage(json_t **set, const char *scope, struct hm_bytes 
         !hm_text_copy(hm_text_word(&line), key, sizeof key) || hm_text_word(&line).size > 0) {
         return false;
     }
-    if (!*set) {
-        *set = json_object();
-    }
-    json_object_set_new_nocheck(*set, key, json_true());
+    put_entry(set, key, json_true());
     return true;
 }
 
@@ -129,11 +128,8 @@ void hm_service_survey_add_outages(struct hm_service_survey *survey,
             HM_APPEND(survey->site_outages, survey->site_outage_count) = copy;
             continue;
         }
-        if (!survey->unavailable_names) {
-            survey->unavailable_names = json_object();
-        }
-        json_object_set_new_nocheck(survey->unavailable_names, hm_name_lower(&outage->service).text,
-                                    json_integer(outage->cause));
+        put_entry(&survey->unavailable_names, hm_name_lower(&outage->service).text,
+                  json_integer(outage->cause));
         if (outage->cause == HM_CAUSE_HOST_FAILED) {
             HM_APPEND(survey->lost_services, survey->lost_service_count) = outage->service;
         } else if (outage->cause == HM_CAUSE_NO_INSTANCE) {
