@@ -26,6 +26,11 @@ static const struct {
  * 1.0 ignores a check with an unknown field, but reads this field as a display name. */
 #define SERVER_NAME "sni="
 
+static bool has_prefix(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
 /* Parses `key` followed by a number, and advances `*text`. Returns false if they are not next. */
 static bool read_number(const char **text, const char *key, uint32_t *out)
 {
@@ -40,14 +45,9 @@ static bool read_number(const char **text, const char *key, uint32_t *out)
     return true;
 }
 
-static bool has_server_name(const char *name_field)
-{
-    return strncmp(name_field, SERVER_NAME, strlen(SERVER_NAME)) == 0;
-}
-
 static void read_name_field(const char *text, struct hm_check_tag *out)
 {
-    if (has_server_name(text)) {
+    if (has_prefix(text, SERVER_NAME)) {
         text += strlen(SERVER_NAME);
         size_t size = strcspn(text, " ");
         snprintf(out->server_name, sizeof out->server_name, "%.*s", (int)size, text);
@@ -60,7 +60,7 @@ static void write_name_field(const struct hm_check_tag *check, struct hm_buf *ou
 {
     const char *separator = HM_CHECK_NAME;
     /* An empty server name escapes a display name that looks like a server name. */
-    if (*check->server_name || has_server_name(check->name)) {
+    if (*check->server_name || has_prefix(check->name, SERVER_NAME)) {
         hm_buf_printf(out, HM_CHECK_NAME SERVER_NAME "%s", check->server_name);
         separator = " ";
     }
@@ -73,7 +73,7 @@ bool hm_check_tag_read_value(const char *text, struct hm_check_tag *out)
 {
     *out = (struct hm_check_tag){.kind = HM_CHECK_HTTP};
     for (size_t i = HM_CHECK_HTTPS; i < HM_COUNT(kind_names); i++) {
-        if (strncmp(text, kind_names[i], strlen(kind_names[i])) == 0) {
+        if (has_prefix(text, kind_names[i])) {
             out->kind = (enum hm_check_kind)i;
             text += strlen(kind_names[i]);
             break;
@@ -95,16 +95,11 @@ bool hm_check_tag_read_value(const char *text, struct hm_check_tag *out)
     if (name) {
         read_name_field(name + strlen(HM_CHECK_NAME), out);
     }
-    if (strncmp(text, ID, strlen(ID)) == 0 && size - strlen(ID) < sizeof out->id) {
+    if (has_prefix(text, ID) && size - strlen(ID) < sizeof out->id) {
         memcpy(out->id, text + strlen(ID), size - strlen(ID));
         size = 0;
     }
     return size == 0;
-}
-
-static bool has_prefix(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
 static const char *get_tag_prefix(const struct hm_check_tag *check)

@@ -27,16 +27,13 @@ uint32_t hm_host_config_claims(struct hm_bytes config, uint32_t max_count, struc
                                struct hm_claim **out)
 {
     struct hm_message message;
-    uint32_t wanted = 0;
     uint32_t count = 0;
     if (hm_message_decode_only(config, HM_MSG_host_config, arena, &message) != HM_OK) {
         return 0;
     }
     const struct hm_host_config *host = &message.host_config;
-    for (uint32_t i = 0; i < host->services_count; i++) {
-        wanted += host->services[i].vhosts_count;
-    }
-    max_count = hm_min(wanted, max_count);
+    size_t wanted = HM_SUM(host->services, host->services_count, service, service->vhosts_count);
+    max_count = hm_min((uint32_t)wanted, max_count);
     *out = hm_arena_alloc(arena, max_count, sizeof **out);
     HM_EACH(host->services, host->services_count, service) {
         for (uint32_t j = 0; j < service->vhosts_count && count < max_count; j++) {

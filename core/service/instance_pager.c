@@ -32,15 +32,6 @@ struct hm_instances_reply hm_instance_pager_expand(const struct hm_instances_pag
     return reply;
 }
 
-__attribute__((format(printf, 3, 4))) static struct hm_message
-make_error(struct hm_arena *arena, enum hm_status status, const char *format, ...)
-{
-    char reason[256];
-    HM_FORMAT(reason, format);
-    return HM_MSG(instances_reply, .status = (uint16_t)status,
-                  .reason = hm_arena_copy(arena, hm_bytes_of_text(reason)));
-}
-
 struct hm_message hm_instance_pager_accept(struct hm_instance_pager *pager,
                                            const struct hm_message *reply, struct hm_arena *arena)
 {
@@ -50,9 +41,11 @@ struct hm_message hm_instance_pager_accept(struct hm_instance_pager *pager,
     }
     const struct hm_instances_page *page = &reply->instances_page;
     if (++pager->page_count > LISTING_PAGES_MAX) {
-        return make_error(arena, HM_TOO_LARGE,
-                          "the listing has more than %u pages: list one service at a time",
-                          LISTING_PAGES_MAX);
+        HM_LOCAL(hm_buf, reason);
+        hm_buf_printf(&reason, "the listing has more than %u pages: list one service at a time",
+                      LISTING_PAGES_MAX);
+        return HM_MSG(instances_reply, .status = HM_TOO_LARGE,
+                      .reason = hm_arena_copy(arena, hm_buf_view(&reason)));
     }
     hm_buf_set(&pager->cursor, page->next);
     pager->is_done = page->status != HM_OK || page->next.size == 0;

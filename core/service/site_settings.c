@@ -147,17 +147,7 @@ static struct hm_site_setting *find_setting(const struct hm_site_settings *setti
 /* Returns the index of the first setting that does not sort before `tag`. */
 static size_t find_position(const struct hm_site_settings *settings, const char *tag)
 {
-    size_t low = 0;
-    size_t high = settings->count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (strcmp(settings->items[middle].tag, tag) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return HM_SEARCH(settings->count, at, strcmp(settings->items[at].tag, tag) < 0);
 }
 
 static void merge_tag(struct hm_site_settings *settings, const struct hm_site_setting *setting)
