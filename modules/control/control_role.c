@@ -59,14 +59,45 @@ static const struct hm_request_type request_types[] = {
     {0},
 };
 
-typedef void request_handler(struct hm_module_ctx *ctx, const struct hm_role_request *request);
-
-/* Calls the handler, or refuses the request if this node does not have the cluster's state. */
-static void handle_with_state(struct hm_module_ctx *ctx, const struct hm_role_request *request,
-                              request_handler *handler)
+static void change_sites(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
+    struct control_role *role = hm_module_state(ctx);
+    hm_site_requests_on_change(&role->sites, ctx, request);
+}
+
+/* The requests that are refused while this node does not have the cluster's state. */
+static const struct state_request {
+    uint32_t number;
+    void (*handle)(struct hm_module_ctx *ctx, const struct hm_role_request *request);
+    bool requires_control; /* see hm_role_messages_authorize_control */
+} state_requests[] = {
+    {HM_SPLIT_REQUEST_SET, hm_split_requests_set, .requires_control = true},
+    {HM_SITE_REQUEST_CHANGE, change_sites, .requires_control = true},
+    {HM_SITE_REQUEST_REVIEW, hm_site_review_on_request, .requires_control = true},
+    {HM_SITE_REQUEST_LIST, hm_site_listing_on_request},
+    {HM_SITE_REQUEST_CHECK_NAMES, hm_site_listing_check_names},
+    {HM_SPLIT_REQUEST_LIST, hm_split_requests_list},
+    {HM_SPLIT_REQUEST_GET, hm_split_requests_get},
+    {HM_ROUTES_TO_SERVICES_REQUEST, hm_route_listing_on_request},
+    {HM_SHARED_PORTS_REQUEST, hm_shared_ports_on_request},
+    {HM_LOGIN_LOCATIONS_REQUEST, hm_login_support_on_request},
+    {HM_ANNOUNCEMENT_REVIEW_REQUEST, hm_announcement_review_on_request},
+    {HM_INHERITED_ROUTES_REQUEST, hm_announcement_review_on_request},
+    {HM_REPLACEMENT_REVIEW_REQUEST, hm_announcement_review_on_request},
+    {HM_BROKEN_ROUTES_REQUEST, hm_broken_routes_on_request},
+    {HM_SETTING_REVIEW_REQUEST, hm_setting_review_on_request},
+};
+
+static void handle_with_state(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    const struct state_request *row =
+        HM_FIND(state_requests, HM_COUNT(state_requests), one, one->number == request->number);
+    /* The core refuses the numbers that request_types does not list. */
+    if (!row || (row->requires_control && !hm_role_messages_authorize_control(ctx, request))) {
+        return;
+    }
     if (hm_module_has_state(ctx)) {
-        handler(ctx, request);
+        row->handle(ctx, request);
         return;
     }
     HM_LOCAL(hm_buf, reason);
@@ -79,12 +110,6 @@ static void handle_with_state(struct hm_module_ctx *ctx, const struct hm_role_re
                     &(struct hm_reply){.status = HM_NO_QUORUM, .reason = hm_buf_view(&reason)});
 }
 
-static void change_sites(struct hm_module_ctx *ctx, const struct hm_role_request *request)
-{
-    struct control_role *role = hm_module_state(ctx);
-    hm_site_requests_on_change(&role->sites, ctx, request);
-}
-
 static void report_verification(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     enum hm_status status = hm_module_has_verified_members(ctx) ? HM_OK : HM_NOT_READY;
@@ -95,56 +120,9 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
 {
     struct control_role *role = hm_module_state(ctx);
     switch (request->number) {
-    case HM_SPLIT_REQUEST_SET:
-        if (hm_role_messages_authorize_control(ctx, request)) {
-            handle_with_state(ctx, request, hm_split_requests_set);
-        }
-        break;
-    case HM_SITE_REQUEST_CHANGE:
-        if (hm_role_messages_authorize_control(ctx, request)) {
-            handle_with_state(ctx, request, change_sites);
-        }
-        break;
-    case HM_SITE_REQUEST_REVIEW:
-        if (hm_role_messages_authorize_control(ctx, request)) {
-            handle_with_state(ctx, request, hm_site_review_on_request);
-        }
-        break;
-    case HM_SITE_REQUEST_LIST:
-        handle_with_state(ctx, request, hm_site_listing_on_request);
-        break;
     case HM_SITE_REQUEST_LIST_1_3:
     case HM_SITE_REQUEST_CHANGE_1_3:
         hm_site_requests_refuse_1_3(ctx, request);
-        break;
-    case HM_SITE_REQUEST_CHECK_NAMES:
-        handle_with_state(ctx, request, hm_site_listing_check_names);
-        break;
-    case HM_SPLIT_REQUEST_LIST:
-        handle_with_state(ctx, request, hm_split_requests_list);
-        break;
-    case HM_SPLIT_REQUEST_GET:
-        handle_with_state(ctx, request, hm_split_requests_get);
-        break;
-    case HM_ROUTES_TO_SERVICES_REQUEST:
-        handle_with_state(ctx, request, hm_route_listing_on_request);
-        break;
-    case HM_SHARED_PORTS_REQUEST:
-        handle_with_state(ctx, request, hm_shared_ports_on_request);
-        break;
-    case HM_LOGIN_LOCATIONS_REQUEST:
-        handle_with_state(ctx, request, hm_login_support_on_request);
-        break;
-    case HM_ANNOUNCEMENT_REVIEW_REQUEST:
-    case HM_INHERITED_ROUTES_REQUEST:
-    case HM_REPLACEMENT_REVIEW_REQUEST:
-        handle_with_state(ctx, request, hm_announcement_review_on_request);
-        break;
-    case HM_BROKEN_ROUTES_REQUEST:
-        handle_with_state(ctx, request, hm_broken_routes_on_request);
-        break;
-    case HM_SETTING_REVIEW_REQUEST:
-        handle_with_state(ctx, request, hm_setting_review_on_request);
         break;
     case HM_TRAFFIC_REQUEST_FIGURES:
     case HM_TRAFFIC_REQUEST_ERRORS:
@@ -159,7 +137,8 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
     case HM_SHORT_LIVED_TOKENS_REQUEST:
         hm_short_lived_tokens_on_request(ctx, request);
         break;
-    default: /* the core refuses the numbers that request_types does not list */
+    default:
+        handle_with_state(ctx, request);
         break;
     }
 }
