@@ -346,10 +346,7 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
  * drained may not be up yet. */
 static void set_draining(struct hm_host_service *own, bool draining)
 {
-    if (own->check) {
-        hm_check_wait(own->check,
-                      !draining && (own->service.draining || hm_check_waits(own->check)));
-    }
+    hm_check_wait(own->check, !draining && (own->service.draining || hm_check_waits(own->check)));
     own->service.draining = draining;
 }
 

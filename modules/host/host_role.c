@@ -405,8 +405,7 @@ static void report_refusal(struct hm_module_ctx *ctx, const char *key,
     const uint8_t *end = memchr(refusal.data, ';', refusal.size);
     struct hm_bytes why = {refusal.data, end ? (size_t)(end - refusal.data) : refusal.size};
     struct hm_bytes site = hm_text_word(&refusal);
-    bool is_own = HM_FIND(service->vhosts, service->vhosts_count, one,
-                          hm_bytes_equal(one->name, site)) != NULL;
+    bool is_own = hm_host_service_has_vhost(service, site);
     if (is_own && obstacle == HM_CLAIM_OBSTACLE_RESERVED) {
         hm_module_status_field(
             ctx, key,

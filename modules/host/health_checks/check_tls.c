@@ -128,11 +128,7 @@ void hm_tls_close(struct hm_tls *tls)
     if (!tls) {
         return;
     }
-    if (tls->ssl) {
-        tls->library.SSL_free(tls->ssl);
-    }
-    if (tls->context) {
-        tls->library.SSL_CTX_free(tls->context);
-    }
+    tls->library.SSL_free(tls->ssl);
+    tls->library.SSL_CTX_free(tls->context);
     hm_free(tls);
 }
