@@ -395,24 +395,13 @@ static void probe_certificates(struct hm_doctor *doctor, const json_t *sites)
     }
 }
 
-static bool lacks_uacme(const json_t *site)
-{
-    const json_t *details = json_object_get(site, "details");
-    return json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_LACKS_UACME));
-}
-
-static bool is_certificate_unreadable(const json_t *site)
-{
-    const json_t *details = json_object_get(site, "details");
-    return json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_UNREADABLE));
-}
-
 static void suggest_certificate_fix(struct hm_doctor *doctor, const json_t *site)
 {
-    if (lacks_uacme(site)) {
+    const json_t *details = json_object_get(site, "details");
+    if (json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_LACKS_UACME))) {
         hm_doctor_fix_composed(doctor, "%s uacme  # on each machine with nginx",
                                hm_package_find_install_command());
-    } else if (is_certificate_unreadable(site)) {
+    } else if (json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_UNREADABLE))) {
         hm_doctor_fix(doctor,
                       "hivemind https remove SITE  # if no former nginx node returns, remove the "
                       "certificates that you added; ACME certificates are then reissued");

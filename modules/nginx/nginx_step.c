@@ -289,7 +289,6 @@ static bool has_local_address(const struct hm_setup_plan *plan)
 {
     struct hm_http_reply reply;
     struct hm_addr own = plan->own;
-    char text[HM_ADDR_TEXT_BYTES];
     own.port = plan->http_port;
     /* Just after a reload, workers with the old configuration may still respond. */
     hm_ms until = hm_now_ms() + RELOADED_MS;
@@ -302,11 +301,10 @@ static bool has_local_address(const struct hm_setup_plan *plan)
         }
     } while (reply.code != ALIVE_CODE && hm_now_ms() < until && poll(NULL, 0, POLL_MS) == 0);
     if (reply.code != ALIVE_CODE) {
-        hm_addr_format(&own, text);
         hm_print_error("the cluster's virtual hosts are not served at %s, because another nginx "
                        "server block receives all requests there. If its `listen` directive has a "
                        "host name, replace the name with the IP address",
-                       text);
+                       HM_ADDR_TEXT(&own));
     }
     return reply.code == ALIVE_CODE;
 }

@@ -8,6 +8,7 @@
 #include <glob.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -23,12 +24,10 @@ bool hm_process_parse_stat(const char *text, int *parent, uint64_t *start_ticks)
     return bracket && sscanf(bracket, STAT_FIELDS, parent, start_ticks) == 2;
 }
 
-static bool read_stat(const char *pid, int *parent, uint64_t *start_ticks)
+static bool read_stat(int pid, int *parent, uint64_t *start_ticks)
 {
-    char path[64];
     HM_LOCAL(hm_buf, text);
-    snprintf(path, sizeof path, "/proc/%.20s/stat", pid);
-    return hm_text_read(path, &text) &&
+    return hm_text_read_proc(pid, "stat", &text) &&
            hm_process_parse_stat(hm_buf_text(&text), parent, start_ticks);
 }
 
@@ -39,8 +38,9 @@ static uint64_t find_youngest_child(int pid, uint64_t start_ticks)
     while (listing && (entry = readdir(listing)) != NULL) {
         int parent = 0;
         uint64_t ticks = 0;
-        if (isdigit((unsigned char)entry->d_name[0]) && read_stat(entry->d_name, &parent, &ticks) &&
-            parent == pid && ticks > start_ticks) {
+        if (isdigit((unsigned char)entry->d_name[0]) &&
+            read_stat(atoi(entry->d_name), &parent, &ticks) && parent == pid &&
+            ticks > start_ticks) {
             start_ticks = ticks;
         }
     }
@@ -66,12 +66,10 @@ static bool is_any_newer(const char *pattern, int64_t since_ms, int64_t until_ms
 
 bool hm_process_is_older(int pid, bool workers, const char *const *paths)
 {
-    char text[24];
     int parent;
     uint64_t ticks;
     bool older = false;
-    snprintf(text, sizeof text, "%d", pid);
-    if (pid <= 0 || !read_stat(text, &parent, &ticks)) {
+    if (pid <= 0 || !read_stat(pid, &parent, &ticks)) {
         return false;
     }
     if (workers) {

@@ -329,14 +329,6 @@ uint16_t hm_setup_free_dns_port(void)
     return port;
 }
 
-static void choose_listen(struct hm_setup_plan *plan)
-{
-    if (!hm_addr_is_none(&plan->busy.addr)) {
-        plan->listen =
-            (struct hm_addr){.family = plan->own.family, .port = hm_setup_free_dns_port()};
-    }
-}
-
 static void choose_roles(struct hm_setup_plan *plan)
 {
     const struct hm_setup *request = plan->request;
@@ -394,7 +386,10 @@ static enum hm_status decide_plan(struct hm_setup_plan *plan, struct hm_buf *err
     }
     if (status == HM_OK && plan->roles & HM_SETUP_DNS) {
         find_busy(plan);
-        choose_listen(plan);
+    }
+    if (!hm_addr_is_none(&plan->busy.addr)) {
+        plan->listen =
+            (struct hm_addr){.family = plan->own.family, .port = hm_setup_free_dns_port()};
     }
     return status;
 }
