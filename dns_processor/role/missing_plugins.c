@@ -19,8 +19,7 @@ static void report_missing_plugin(struct hm_dns *dns, const char *zone, const ch
 
 static bool is_signed(const struct hm_dns *dns, const char *zone)
 {
-    struct hm_bytes value;
-    return hm_dns_zone_option(hm_module_records(dns->ctx), zone, HM_DNS_OPTION_DNSSEC, &value);
+    return hm_dns_zone_option(hm_module_records(dns->ctx), zone, HM_DNS_OPTION_DNSSEC, NULL);
 }
 
 static void follow_dnssec_option(struct hm_dns *dns, const struct hm_change_note *note)

@@ -61,7 +61,7 @@ bool hm_dns_zone_option(const struct hm_records *records, const char *zone, cons
     HM_LOCAL(hm_arena, arena);
     const struct hm_module_record *record = hm_dns_record_find(
         records, HM_DNS_SCOPE_OPTIONS, hm_dns_zone_key(&arena, zone, hm_bytes_of_text(option)));
-    if (record) {
+    if (record && value) {
         *value = record->value;
     }
     return record != NULL;

@@ -31,7 +31,7 @@ static inline bool hm_dns_change_in_scope(const struct hm_change_note *note, con
 const struct hm_module_record *hm_dns_record_find(const struct hm_records *records,
                                                   const char *scope, struct hm_bytes key);
 /* Finds the committed value of a zone's option (zone_options.h), which is valid until the
- * records change. Returns false if none is committed, so the option has its default. */
+ * records change. `value` may be NULL. Returns false if the option is unset and has its default. */
 bool hm_dns_zone_option(const struct hm_records *records, const char *zone, const char *option,
                         struct hm_bytes *value);
 

@@ -37,9 +37,8 @@ static bool reply_when_committed(struct hm_dns *dns, const struct hm_role_reques
  * configuration may have enabled it, and validating resolvers would reject all unsigned answers. */
 static bool ends_signing(const struct hm_dns *dns, const struct hm_dns_configured_zone *zone)
 {
-    struct hm_bytes value;
     return hm_dns_zone_option(hm_module_records(dns->ctx), zone->name, HM_DNS_OPTION_DNSSEC,
-                              &value) &&
+                              NULL) &&
            !HM_FIND(zone->file.parts, zone->file.part_count, part,
                     hm_text_is(hm_dns_key_tail(part->key), HM_DNS_OPTION_DNSSEC));
 }

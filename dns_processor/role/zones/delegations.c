@@ -257,7 +257,6 @@ bool hm_dns_delegations_reload(struct hm_dns_delegations *delegations,
     while ((record = hm_dns_walk_next(&walk, NULL))) {
         struct hm_dns_delegation item = {.index = record->index};
         bool is_below = is_candidate(own, record->key, has_reverse);
-        struct hm_bytes primaries;
         if (!is_below && !has_reverse) {
             continue;
         }
@@ -267,8 +266,7 @@ bool hm_dns_delegations_reload(struct hm_dns_delegations *delegations,
             !has_servers(records, &item.zone)) {
             continue;
         }
-        item.is_secondary =
-            hm_dns_zone_option(records, item.name, HM_DNS_OPTION_SECONDARY, &primaries);
+        item.is_secondary = hm_dns_zone_option(records, item.name, HM_DNS_OPTION_SECONDARY, NULL);
         if (is_below) {
             add_delegation(&fresh, &item);
         }

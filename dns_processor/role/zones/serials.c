@@ -61,9 +61,8 @@ bool hm_dns_serials_is_started(const struct hm_dns *dns, const char *zone)
 {
     const struct hm_dns_configured_zone *configured =
         hm_dns_zones_find(&dns->zones, hm_bytes_of_text(zone));
-    struct hm_bytes base;
     return dns->complete && configured && configured->sources != HM_DNS_SOURCES_SECONDARY &&
-           hm_dns_zone_option(hm_module_records(dns->ctx), zone, HM_DNS_OPTION_SERIAL, &base);
+           hm_dns_zone_option(hm_module_records(dns->ctx), zone, HM_DNS_OPTION_SERIAL, NULL);
 }
 
 void hm_dns_serials_overtake(struct hm_dns *dns, const char *zone, uint32_t serial)
@@ -108,8 +107,7 @@ static void commit_serial_bases(struct hm_dns *dns, hm_ms now)
     overtake_secondaries(dns, now);
     for (size_t i = 0; i < dns->zones.count && !serials->write; i++) {
         const struct hm_dns_configured_zone *zone = &dns->zones.items[i];
-        struct hm_bytes base = {0};
-        if (hm_dns_zone_option(records, zone->name, HM_DNS_OPTION_SERIAL, &base) ||
+        if (hm_dns_zone_option(records, zone->name, HM_DNS_OPTION_SERIAL, NULL) ||
             !hm_dns_committed_is_needed(dns, zone)) {
             continue;
         }
@@ -141,9 +139,9 @@ static void raise_serial(struct hm_dns *dns, const struct hm_role_request *reque
     const struct hm_records *records = hm_module_records(dns->ctx);
     HM_LOCAL(hm_arena, arena);
     const char *name = hm_dns_copy_text(&arena, parameters->zone);
-    struct hm_bytes base, words;
+    struct hm_bytes words;
     enum hm_dns_sources sources;
-    bool has_base = hm_dns_zone_option(records, name, HM_DNS_OPTION_SERIAL, &base);
+    bool has_base = hm_dns_zone_option(records, name, HM_DNS_OPTION_SERIAL, NULL);
     uint32_t present = serial_of(dns, name);
     if (!hm_dns_record_find(records, HM_DNS_SCOPE_ZONES, parameters->zone)) {
         hm_dns_reply(dns, request->token, HM_NOT_FOUND,

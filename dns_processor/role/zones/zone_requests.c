@@ -217,10 +217,9 @@ static void reply_with_plan(struct hm_dns *dns, const struct hm_role_request *re
                             const struct hm_module_record *zone, const struct hm_buf *failed)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_bytes keys;
     bool is_signed =
         hm_dns_zone_option(hm_module_records(dns->ctx), hm_dns_copy_text(&arena, zone->key),
-                           HM_DNS_OPTION_SIGNING, &keys);
+                           HM_DNS_OPTION_SIGNING, NULL);
     hm_dns_reply(
         dns, request->token, HM_OK,
         "Zone %.*s (log index %llu) is not configured on any DNS node. Its settings and static "

@@ -78,8 +78,7 @@ static bool read_key(const struct hm_dns *dns, const char *zone, struct hm_bytes
 
 static bool is_wanted(const struct hm_dns *dns, const char *zone)
 {
-    struct hm_bytes value;
-    return hm_dns_zone_option(hm_module_records(dns->ctx), zone, HM_DNS_OPTION_DNSSEC, &value);
+    return hm_dns_zone_option(hm_module_records(dns->ctx), zone, HM_DNS_OPTION_DNSSEC, NULL);
 }
 
 /* The setting `dnssec` of a zone. */

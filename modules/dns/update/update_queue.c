@@ -517,9 +517,7 @@ static hm_ms updates_deadline(const struct hm_dns *dns)
 /* Zones with grants need an image, because updates are checked with the current records. */
 static bool needs_image(const struct hm_dns *dns, const struct hm_dns_configured_zone *zone)
 {
-    struct hm_bytes value;
-    return hm_dns_zone_option(hm_module_records(dns->ctx), zone->name, HM_DNS_OPTION_UPDATE,
-                              &value);
+    return hm_dns_zone_option(hm_module_records(dns->ctx), zone->name, HM_DNS_OPTION_UPDATE, NULL);
 }
 
 static void report_metrics(struct hm_dns *dns)
