@@ -57,17 +57,17 @@ static bool is_composed(const struct hm_dns_build *build, const struct hm_dns_fo
     return !forward->config.is_secondary || build->created[hm_dns_zone_index(forward->zone)].parent;
 }
 
-static void add_name(struct hm_dns_synthesis *synthesis, struct hm_bytes name)
+static void queue_item(struct hm_dns_synthesis *synthesis, enum hm_dns_subject subject,
+                       struct hm_bytes text)
 {
     hm_dns_rebuild_queue_add(&synthesis->queue,
-                             &(struct hm_dns_rebuild_item){HM_DNS_SUBJECT_NAME, false, name});
+                             &(struct hm_dns_rebuild_item){subject, false, text});
 }
 
 void hm_dns_synthesis_add(struct hm_dns_synthesis *synthesis, enum hm_dns_subject subject,
                           const struct hm_name *name)
 {
-    hm_dns_rebuild_queue_add(&synthesis->queue,
-                             &(struct hm_dns_rebuild_item){subject, false, hm_name_bytes(name)});
+    queue_item(synthesis, subject, hm_name_bytes(name));
 }
 
 /* Queues the name of a static record, given the tail of its key. */
@@ -81,7 +81,8 @@ static void queue_static_name(struct hm_dns_synthesis *synthesis, const char *zo
     int size = is_apex ? snprintf(text, sizeof text, "%s", zone)
                        : snprintf(text, sizeof text, "%.*s.%s", HM_TEXT(within), zone);
     if (size < (int)sizeof text) {
-        add_name(synthesis, (struct hm_bytes){(const uint8_t *)text, (size_t)size});
+        queue_item(synthesis, HM_DNS_SUBJECT_NAME,
+                   (struct hm_bytes){(const uint8_t *)text, (size_t)size});
     }
 }
 
@@ -108,13 +109,6 @@ static void queue_static_names(struct hm_dns_synthesis *synthesis, const char *z
     }
 }
 
-/* Queues the work of queue_static_names as one item, since there may be thousands of zones. */
-static void add_static_names_of(struct hm_dns_synthesis *synthesis, const char *zone)
-{
-    struct hm_dns_rebuild_item item = {HM_DNS_SUBJECT_STATIC, false, hm_bytes_of_text(zone)};
-    hm_dns_rebuild_queue_add(&synthesis->queue, &item);
-}
-
 /* Queues names with static records in reverse zones: the name of the record with this key, or
  * all names if `key` is empty. */
 static void add_reverse(struct hm_dns_synthesis *synthesis, struct hm_bytes key)
@@ -136,8 +130,7 @@ static void add_reverse(struct hm_dns_synthesis *synthesis, struct hm_bytes key)
  * item until their turn comes, so that a burst of changes lists them only once. */
 static void add_vhosts_of(struct hm_dns_synthesis *synthesis, struct hm_bytes service)
 {
-    hm_dns_rebuild_queue_add(&synthesis->queue,
-                             &(struct hm_dns_rebuild_item){HM_DNS_SUBJECT_VHOSTS, false, service});
+    queue_item(synthesis, HM_DNS_SUBJECT_VHOSTS, service);
 }
 
 static void add_vhosts(struct hm_dns_synthesis *synthesis)
@@ -152,13 +145,13 @@ static void expand_vhosts(struct hm_dns_synthesis *synthesis, const struct hm_na
     struct hm_bytes key;
     if (service->size) {
         for (uint32_t cursor = 0; hm_dns_pairs_next(&dns->vhosts, service, &cursor, &key);) {
-            add_name(synthesis, key);
+            queue_item(synthesis, HM_DNS_SUBJECT_NAME, key);
         }
         return;
     }
     struct hm_dns_walk walk = hm_dns_walk(hm_module_records(dns->ctx), HM_SCOPE_VHOSTS, NULL);
     while (hm_dns_walk_next(&walk, &key)) {
-        add_name(synthesis, key);
+        queue_item(synthesis, HM_DNS_SUBJECT_NAME, key);
     }
 }
 
@@ -174,19 +167,13 @@ static void set_servers_of(struct hm_dns_synthesis *synthesis, struct hm_bytes n
     }
 }
 
-static void add_servers(struct hm_dns_synthesis *synthesis, struct hm_bytes zone)
-{
-    hm_dns_rebuild_queue_add(&synthesis->queue,
-                             &(struct hm_dns_rebuild_item){HM_DNS_SUBJECT_ZONE, false, zone});
-}
-
 /* Queues an update of every zone's name servers, since there may be thousands of zones, and sets
  * the name servers of delegated cluster zones. Delegations from NS records are skipped. */
 static void set_servers(struct hm_dns_synthesis *synthesis, const struct hm_dns_zones *zones)
 {
     const struct hm_dns_delegations *delegations = &synthesis->delegations;
     for (size_t i = 0; i < zones->count; i++) {
-        add_servers(synthesis, hm_bytes_of_text(zones->items[i].name));
+        queue_item(synthesis, HM_DNS_SUBJECT_ZONE, hm_bytes_of_text(zones->items[i].name));
     }
     for (size_t i = 0; i < delegations->count; i++) {
         if (delegations->items[i].index) {
@@ -221,7 +208,8 @@ void hm_dns_synthesis_add_others(struct hm_dns_synthesis *synthesis)
     add_vhosts(synthesis);
     for (size_t i = 0; i < zones.count; i++) {
         if (is_composed(synthesis->build, &synthesis->build->forward[i])) {
-            add_static_names_of(synthesis, zones.items[i].name);
+            /* One item stands for all static names, since there may be thousands of zones. */
+            queue_item(synthesis, HM_DNS_SUBJECT_STATIC, hm_bytes_of_text(zones.items[i].name));
         }
     }
     add_reverse(synthesis, (struct hm_bytes){0});
@@ -302,9 +290,18 @@ static bool follow_servers(struct hm_dns_synthesis *synthesis, const struct hm_d
         return follow_consumers(synthesis, zones);
     }
     if (zone) {
-        add_servers(synthesis, name);
+        queue_item(synthesis, HM_DNS_SUBJECT_ZONE, name);
     }
     return false;
+}
+
+static void queue_record_name(struct hm_dns_synthesis *synthesis, const struct hm_dns_zones *zones,
+                              struct hm_bytes key)
+{
+    const struct hm_dns_configured_zone *zone = hm_dns_zones_find(zones, hm_dns_key_zone(key));
+    if (zone) {
+        queue_static_name(synthesis, zone->name, hm_dns_key_tail(key));
+    }
 }
 
 bool hm_dns_synthesis_follow(struct hm_dns_synthesis *synthesis, const struct hm_change_note *note)
@@ -330,11 +327,7 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *synthesis, const struct hm
             add_vhosts(synthesis); /* the mark of an nginx member has changed */
         }
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_RECORDS)) {
-        const struct hm_dns_configured_zone *zone =
-            hm_dns_zones_find(&zones, hm_dns_key_zone(note->key));
-        if (zone) {
-            queue_static_name(synthesis, zone->name, hm_dns_key_tail(note->key));
-        }
+        queue_record_name(synthesis, &zones, note->key);
         add_reverse(synthesis, note->key);
         differs = hm_dns_delegations_differ(&synthesis->delegations, &zones, ctx, note->key);
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_NAMED)) {
@@ -342,7 +335,7 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *synthesis, const struct hm
     } else if (hm_name_is(&note->scope, HM_SCOPE_SITES)) {
         /* A declaration hides a service with the same name. Its allowlist selects public or private
          * addresses, also for the names below a wildcard. */
-        add_name(synthesis, note->key);
+        queue_item(synthesis, HM_DNS_SUBJECT_NAME, note->key);
         if (hm_bytes_has_prefix(note->key, hm_bytes_of_text("*."))) {
             add_vhosts(synthesis);
         }
@@ -352,11 +345,7 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *synthesis, const struct hm
                hm_name_is(&note->scope, HM_NGINX_SCOPE_PUBLIC)) {
         return follow_consumers(synthesis, &zones);
     } else if (hm_dns_role_record_changed(hm_module_records(ctx), note)) {
-        const struct hm_dns_configured_zone *zone =
-            hm_dns_zones_find(&zones, hm_dns_key_zone(note->key));
-        if (zone) {
-            queue_static_name(synthesis, zone->name, hm_dns_key_tail(note->key));
-        }
+        queue_record_name(synthesis, &zones, note->key);
     } else if (hm_dns_vhost_address_changed(hm_module_records(ctx), note)) {
         add_vhosts(synthesis);
     }
