@@ -54,13 +54,11 @@ bool hm_dns_report_occluded(const struct hm_dns_zone_records *records,
                             const struct hm_dns_name *zone, const struct hm_dns_name *name,
                             uint16_t type, struct hm_buf *out)
 {
-    char text[HM_DNS_NAME_TEXT_BYTES];
-    char word[HM_DNS_TYPE_TEXT_BYTES];
     HM_LOCAL(hm_buf, why);
     bool occluded = hm_dns_is_occluded(records, zone, name, type, &why);
     if (occluded) {
-        hm_buf_printf(out, "%s %s: %.*s", hm_dns_name_format(name, text),
-                      hm_dns_type_text(type, word), HM_TEXT(why));
+        hm_buf_printf(out, "%s %s: %.*s", HM_DNS_NAME_TEXT(name), HM_DNS_TYPE_TEXT(type),
+                      HM_TEXT(why));
     }
     return occluded;
 }

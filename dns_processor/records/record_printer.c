@@ -12,8 +12,7 @@
 
 void hm_dns_print_name(const struct hm_dns_name *name, struct hm_buf *out)
 {
-    char text[HM_DNS_NAME_TEXT_BYTES];
-    for (const char *at = hm_dns_name_format(name, text); *at; at++) {
+    for (const char *at = HM_DNS_NAME_TEXT(name); *at; at++) {
         if (*at == '"' || *at == '$') { /* they begin strings and directives */
             hm_put_u8(out, '\\');
         }

@@ -84,7 +84,6 @@ void hm_dns_content_add_record(void *context, const struct hm_dns_file_record *r
     struct hm_dns_content *content = context;
     bool is_apex = hm_dns_name_equal(&record->name, &content->zone);
     char text[HM_DNS_NAME_TEXT_BYTES];
-    char type[HM_DNS_TYPE_TEXT_BYTES];
     if (hm_dns_name_labels_before(&record->name, &content->zone) < 0) {
         content->out_of_zone_count++;
         return;
@@ -96,13 +95,12 @@ void hm_dns_content_add_record(void *context, const struct hm_dns_file_record *r
         (is_apex && (record->type == HM_DNS_CNAME ||
                      (content->accepts_all && record->type == HM_DNS_DNAME)))) {
         hm_conf_error(errors, &record->at, "a %s record is not allowed at this name",
-                      hm_dns_type_text(record->type, type));
+                      HM_DNS_TYPE_TEXT(record->type));
         return;
     }
     if (!hm_dns_rdata_is_valid(record->type, record->rdata)) {
         hm_conf_error(errors, &record->at, "%s: the %s " HM_DNS_INVALID_RDATA_TEXT,
-                      hm_dns_name_format(&record->name, text),
-                      hm_dns_type_text(record->type, type));
+                      hm_dns_name_format(&record->name, text), HM_DNS_TYPE_TEXT(record->type));
         return;
     }
     bool is_address = leads_to_address(record, &content->zone);
@@ -110,7 +108,7 @@ void hm_dns_content_add_record(void *context, const struct hm_dns_file_record *r
         hm_conf_error(errors, &record->at,
                       "the target of the %s record must be a name, not an IP address: create an A "
                       "record for the address, and use its name",
-                      hm_dns_type_text(record->type, type));
+                      HM_DNS_TYPE_TEXT(record->type));
         return;
     }
     content->bytes += record->rdata.size + 1; /* data plus length prefix */

@@ -60,14 +60,14 @@ static bool batch_change(struct hm_dns *dns, const struct hm_change_note *note)
     gathered->until = hm_min(now + pause, gathered->until_max);
     struct hm_bytes zone = hm_dns_key_zone(note->key);
     bool is_one = !hm_name_is(&note->scope, HM_DNS_SCOPE_ZONES) &&
-                  (!dns->changes_wait || hm_bytes_equal(zone, hm_bytes_of_text(gathered->zone)));
+                  (!dns->changes_wait || hm_text_is(zone, gathered->zone));
     snprintf(gathered->zone, sizeof gathered->zone, "%.*s", is_one ? (int)zone.size : 0, zone.data);
     dns->changes_wait = true;
     dns->will_reload_all_zones = gathered->zone[0] == '\0';
     struct hm_bytes option = hm_dns_key_tail(note->key);
     gathered->affects_dnssec = gathered->affects_dnssec ||
-                               hm_bytes_equal(option, hm_bytes_of_text(HM_DNS_OPTION_DNSSEC)) ||
-                               hm_bytes_equal(option, hm_bytes_of_text(HM_DNS_OPTION_SIGNING));
+                               hm_text_is(option, HM_DNS_OPTION_DNSSEC) ||
+                               hm_text_is(option, HM_DNS_OPTION_SIGNING);
     return true;
 }
 

@@ -119,7 +119,6 @@ size_t hm_dns_reachable_addresses(const struct hm_link_list *machine, const stru
                                   struct hm_addr **out)
 {
     struct address_list reached = {0};
-    size_t retained_count = 0;
     for (size_t i = 0; i < count; i++) {
         bool wildcard = hm_addr_reach(&listen[i]) == HM_REACH_NONE;
         if (wildcard && own->family == listen[i].family) { /* even if `own` is a loopback address */
@@ -134,12 +133,10 @@ size_t hm_dns_reachable_addresses(const struct hm_link_list *machine, const stru
         }
     }
     bool usual = HM_FIND(reached.list, reached.count, one, one->port == HM_DNS_PORT) != NULL;
-    for (size_t i = 0; i < reached.count; i++) {
-        if (!usual || reached.list[i].port == HM_DNS_PORT) {
-            reached.list[retained_count] = reached.list[i];
-            reached.list[retained_count++].port = 0;
-        }
+    HM_FILTER(reached.list, reached.count, one, !usual || one->port == HM_DNS_PORT);
+    HM_EACH(reached.list, reached.count, one) {
+        one->port = 0;
     }
     *out = reached.list;
-    return sort_unique(reached.list, retained_count);
+    return sort_unique(reached.list, reached.count);
 }

@@ -373,9 +373,7 @@ void hm_dns_zone_settings_from_config(const struct hm_conf_node *section,
     read_options(zone, arena, out, errors);
     read_records(zone, &name, arena, out, errors);
     out->parts = hm_arena_alloc(arena, out->part_count, sizeof *parts);
-    if (out->part_count) {
-        memcpy(out->parts, parts, out->part_count * sizeof *parts);
-    }
+    memcpy(out->parts, parts, out->part_count * sizeof *parts);
 }
 
 /* ---- the committed value ---- */
@@ -397,10 +395,8 @@ static bool are_settings_valid(const struct hm_zone_settings *settings)
         are_ttls_valid && settings->max_answers >= 1 && settings->max_answers <= HM_DNS_ANSWERS_MAX;
     for (uint32_t i = 0; i < settings->nameservers_count && is_valid; i++) {
         const struct hm_zone_nameserver *server = &settings->nameservers[i];
-        is_valid = is_name(server->name);
-        for (uint32_t j = 0; j < server->addresses_count && is_valid; j++) {
-            is_valid = !hm_addr_is_none(&server->addresses[j]);
-        }
+        is_valid = is_name(server->name) && !HM_FIND(server->addresses, server->addresses_count,
+                                                     addr, hm_addr_is_none(addr));
     }
     size_t zones = 0;
     for (uint32_t i = 0; i < settings->reverse_count && is_valid; i++) {
@@ -412,10 +408,8 @@ static bool are_settings_valid(const struct hm_zone_settings *settings)
         }
         is_valid = is_valid && zones <= REVERSE_MAX;
     }
-    for (uint32_t i = 0; i < settings->vhosts_allow_count && is_valid; i++) {
-        is_valid = is_name(settings->vhosts_allow[i]);
-    }
-    return is_valid;
+    return is_valid && !HM_FIND(settings->vhosts_allow, settings->vhosts_allow_count, suffix,
+                                !is_name(*suffix));
 }
 
 enum hm_status hm_dns_zone_settings_decode(const char *name, struct hm_bytes value,

@@ -18,9 +18,7 @@ static size_t count_bytes(const struct hm_dns_image_name *name)
 {
     size_t bytes = name ? name->name.size : 0;
     for (uint32_t i = 0; name && i < name->set_count; i++) {
-        for (uint32_t j = 0; j < name->sets[i].count; j++) {
-            bytes += sizeof(struct hm_bytes) + name->sets[i].rdata[j].size;
-        }
+        bytes += HM_SUM(name->sets[i].rdata, name->sets[i].count, one, sizeof *one + one->size);
     }
     return bytes;
 }

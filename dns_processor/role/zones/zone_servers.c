@@ -27,14 +27,13 @@ static struct hm_dns_zone_server look_up(const struct hm_records *records, struc
     zone_server.consumer = record ? record->index : 0;
     if (record &&
         hm_message_decode_only(record->value, HM_MSG_consumer, &arena, &message) == HM_OK) {
-        zone_server.failed = message.consumer.failed;
-        zone_server.addr = message.consumer.addr;
-        for (uint32_t i = 0; i < message.consumer.roles_count; i++) {
-            zone_server.counts =
-                zone_server.counts || hm_name_is(&message.consumer.roles[i].name, ROLE);
-            zone_server.is_host =
-                zone_server.is_host || hm_name_is(&message.consumer.roles[i].name, ROLE_HOST);
-        }
+        const struct hm_consumer *consumer = &message.consumer;
+        zone_server.failed = consumer->failed;
+        zone_server.addr = consumer->addr;
+        zone_server.counts =
+            HM_FIND(consumer->roles, consumer->roles_count, role, hm_name_is(&role->name, ROLE));
+        zone_server.is_host = HM_FIND(consumer->roles, consumer->roles_count, role,
+                                      hm_name_is(&role->name, ROLE_HOST));
     }
     return zone_server;
 }

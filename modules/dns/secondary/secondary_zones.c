@@ -154,9 +154,7 @@ static const struct hm_dns_image *served_image(const struct zone *zone)
 
 struct hm_dns_image *hm_dns_secondary_last(const struct hm_dns *dns, const struct hm_dns_name *apex)
 {
-    char name[HM_DNS_NAME_TEXT_BYTES];
-    const struct zone *zone =
-        dns->secondary_zones ? find_zone(dns, hm_dns_name_format(apex, name)) : NULL;
+    const struct zone *zone = dns->secondary_zones ? find_zone(dns, HM_DNS_NAME_TEXT(apex)) : NULL;
     return zone && zone->image ? hm_dns_image_hold(zone->image) : NULL;
 }
 
@@ -213,9 +211,8 @@ static struct zone *add_zone(struct hm_dns *dns, const char *name, struct hm_byt
 {
     struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     HM_SCOPED_LOCK(&secondary->lock);
-    secondary->zones = hm_grow(secondary->zones, secondary->count, sizeof *secondary->zones);
     hm_index_add(&secondary->by_name, hash_name(name), (uint32_t)secondary->count);
-    struct zone *zone = &secondary->zones[secondary->count++];
+    struct zone *zone = &HM_APPEND(secondary->zones, secondary->count);
     *zone = (struct zone){
         .name = hm_copy_text(name),
         .refresh_at = hm_module_now(dns->ctx),
@@ -259,7 +256,6 @@ static void load_zone(struct hm_dns *dns, const char *name)
     zone->checked_s = checked_s;
     zone->checked_at = hm_module_now(dns->ctx);
     zone->save_at = zone->checked_at;
-    zone->persist_at = HM_NEVER;
     zone->expire_at = zone->expired ? HM_NEVER : zone->checked_at + (expire_s - age_s) * 1000;
     serve_zone(dns, zone);
 }
@@ -833,16 +829,11 @@ static void report_metrics(struct hm_dns *dns)
         [HM_DNS_REFRESH_FULL] = "axfr",
     };
     const struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
-    uint64_t count = 0;
     for (size_t i = 0; i < HM_COUNT(results); i++) {
         const struct hm_metric_label label = {"result", results[i]};
         hm_module_metric(dns->ctx, &refreshes, &label, 1, secondary->results[i]);
     }
-    for (size_t i = 0; i < secondary->count; i++) {
-        if (served_image(&secondary->zones[i]) == NULL) {
-            count++;
-        }
-    }
+    size_t count = HM_SUM(secondary->zones, secondary->count, zone, !served_image(zone));
     hm_module_metric(dns->ctx, &silent, NULL, 0, count);
     HM_EACH(secondary->zones, secondary->count, zone) {
         const struct hm_metric_label label = {"zone", zone->name};

@@ -168,8 +168,7 @@ static bool write_change(struct hm_dns *dns, const struct hm_role_request *reque
             .check = "check the result with `hivemind dns key list`"};
         hm_dns_reply_when_written(dns, request, &write, until, &then);
         sodium_memzero(stored, size);
-    }
-    if (status != HM_OK) {
+    } else {
         hm_module_reply(dns->ctx, request->token,
                         &(struct hm_reply){.status = status, .reason = hm_buf_view(&why)});
     }

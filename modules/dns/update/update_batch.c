@@ -389,14 +389,12 @@ static bool is_granted(const struct evaluation *evaluation, struct hm_dns_static
                        const struct hm_dns_update_record *record)
 {
     const struct hm_dns_grants *grants = &evaluation->zone->grants;
-    bool granted = true;
     if (record->type != HM_DNS_ANY) {
         return hm_dns_grants_allow(grants, evaluation->key, &record->name, record->type);
     }
-    for (uint32_t i = 0; i < own->count && granted; i++) {
-        granted = hm_dns_grants_allow(grants, evaluation->key, &record->name, own->sets[i].type);
-    }
-    return granted && hm_dns_grants_allow(grants, evaluation->key, &record->name, 0);
+    return !HM_FIND(own->sets, own->count, set,
+                    !hm_dns_grants_allow(grants, evaluation->key, &record->name, set->type)) &&
+           hm_dns_grants_allow(grants, evaluation->key, &record->name, 0);
 }
 
 static bool make_change(struct evaluation *evaluation, const struct hm_dns_update_record *record)
