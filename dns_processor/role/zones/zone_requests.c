@@ -203,16 +203,6 @@ static void classify_zone_servers(const struct hm_dns_zone_server *zone_servers,
     end_names(failed);
 }
 
-static void refuse_named(struct hm_dns *dns, const struct hm_role_request *request,
-                         struct hm_bytes zone, const struct hm_buf *live)
-{
-    hm_dns_reply(dns, request->token, HM_DENIED,
-                 "zone %.*s is still configured on %.*s. Remove it from dns.zones there and reload "
-                 "(systemctl reload, or SIGHUP). A node that will not return stops counting after "
-                 "`hivemind leave`, or when it is detected as failed",
-                 display_size(zone), (const char *)zone.data, HM_TEXT(*live));
-}
-
 static void reply_with_plan(struct hm_dns *dns, const struct hm_role_request *request,
                             const struct hm_module_record *zone, const struct hm_buf *failed)
 {
@@ -341,7 +331,12 @@ static bool forget_zone(struct hm_dns *dns, const struct hm_role_request *reques
                      "zone %.*s does not exist. Run `hivemind dns zones` to list the zones",
                      display_size(requested.zone), (const char *)requested.zone.data);
     } else if (live.count) {
-        refuse_named(dns, request, requested.zone, &live.text);
+        hm_dns_reply(dns, request->token, HM_DENIED,
+                     "zone %.*s is still configured on %.*s. Remove it from dns.zones there and "
+                     "reload (systemctl reload, or SIGHUP). A node that will not return stops "
+                     "counting after `hivemind leave`, or when it is detected as failed",
+                     display_size(requested.zone), (const char *)requested.zone.data,
+                     HM_TEXT(live.text));
     } else if (!requested.now) {
         reply_with_plan(dns, request, zone, &failed.text);
     } else {

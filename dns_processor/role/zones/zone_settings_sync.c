@@ -137,7 +137,7 @@ static bool handle_zone_result(struct hm_dns *dns, struct hm_dns_configured_zone
         zone->write_at = again ? 0 : hm_module_now(dns->ctx) + ARRIVAL_MS;
         hm_module_log(dns->ctx, HM_LOG_INFO, "zone committed", "zone=%s index=%llu", zone->name,
                       (unsigned long long)answer->index);
-    } else if (answer->status != HM_OK && answer->status != HM_CONFLICT) {
+    } else if (zone->refused) {
         hm_module_log(dns->ctx, HM_LOG_WARN, "zone not committed",
                       "zone=%s status=%s reason=\"%.*s\"", zone->name,
                       hm_status_name(answer->status), HM_TEXT(answer->reason));

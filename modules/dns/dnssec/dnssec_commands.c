@@ -66,11 +66,10 @@ static void print_ds(struct hm_cli *cli, const struct hm_dnssec_state *state,
                      const struct hm_dns_name *zone)
 {
     uint8_t ds[HM_DNSSEC_DS_BYTES];
-    char name[HM_DNS_NAME_TEXT_BYTES];
     char data[HM_DNSSEC_DS_TEXT_BYTES];
-    char text[sizeof name + sizeof data + sizeof ". IN DS "];
+    char text[HM_DNS_NAME_TEXT_BYTES + sizeof data + sizeof ". IN DS "];
     ds_of(state, zone, ds);
-    snprintf(text, sizeof text, "%s. IN DS %s", hm_dns_name_format(zone, name),
+    snprintf(text, sizeof text, "%s. IN DS %s", HM_DNS_NAME_TEXT(zone),
              hm_dnssec_ds_print(ds, data));
     hm_cli_print(cli, "%s", text);
     hm_cli_json_text(cli, "ds", text, strlen(text));

@@ -14,12 +14,6 @@
 #define BYTES_MAX   HM_DNS_ZONE_FILE_BYTES_MAX
 #define TIME_MAX_MS 600000u
 
-static void report_error(const struct hm_dns_axfr *axfr, struct hm_conf_errors *errors,
-                         const char *why)
-{
-    hm_conf_error(errors, &(struct hm_conf_origin){.file = axfr->server}, "%s", why);
-}
-
 struct connection {
     int fd;
     int stop_fd;
@@ -186,7 +180,7 @@ void hm_dns_transfer_fetch(struct hm_dns_axfr *axfr, const struct hm_addr *serve
         wrong = run_transfer(axfr, &connection, errors);
     }
     if (wrong) {
-        report_error(axfr, errors, wrong);
+        hm_conf_error(errors, &(struct hm_conf_origin){.file = axfr->server}, "%s", wrong);
     }
     hm_close(connection.fd);
 }

@@ -167,17 +167,6 @@ static bool apply_changes(const struct hm_dns_received_zone *received, struct im
     return true;
 }
 
-static struct hm_dns_image *make_image(const struct hm_dns_received_zone *received,
-                                       const struct hm_dns_image *before,
-                                       struct image_builder *room)
-{
-    if (!apply_changes(received, room)) {
-        return NULL;
-    }
-    return hm_dns_image_make(&received->zone, before, received->soa, received->soa_ttl, room->names,
-                             room->name_count);
-}
-
 struct hm_dns_image *hm_dns_received_zone_image(struct hm_dns_received_zone *received,
                                                 const struct hm_dns_image *before, const char **why)
 {
@@ -198,7 +187,11 @@ struct hm_dns_image *hm_dns_received_zone_image(struct hm_dns_received_zone *rec
         .sets = hm_alloc(received->count + 1, sizeof *room.sets),
         .rdata = hm_alloc(received->count + 1, sizeof *room.rdata),
     };
-    struct hm_dns_image *image = make_image(received, before, &room);
+    struct hm_dns_image *image = NULL;
+    if (apply_changes(received, &room)) {
+        image = hm_dns_image_make(&received->zone, before, received->soa, received->soa_ttl,
+                                  room.names, room.name_count);
+    }
     hm_free(room.names);
     hm_free(room.sets);
     hm_free(room.rdata);
@@ -207,8 +200,7 @@ struct hm_dns_image *hm_dns_received_zone_image(struct hm_dns_received_zone *rec
         return NULL;
     }
     /* Look-ups go up to the apex, so it must exist. */
-    if (!hm_dns_image_find_set(hm_dns_image_find(image, hm_dns_name_bytes(&received->zone)),
-                               HM_DNS_NS)) {
+    if (!hm_dns_image_find_set(hm_dns_image_top(image), HM_DNS_NS)) {
         hm_dns_image_release(image);
         *why = "the zone has no NS records";
         return NULL;
@@ -218,13 +210,12 @@ struct hm_dns_image *hm_dns_received_zone_image(struct hm_dns_received_zone *rec
 
 /* ---- files ---- */
 
-/* Encodes a name and its RRsets. `sets` is NULL if the name has no records. */
-static void put_name(struct hm_buf *out, struct hm_bytes name, const struct hm_dns_image_name *sets)
+/* Encodes a name and its RRsets. */
+static void put_name(struct hm_buf *out, const struct hm_dns_image_name *name)
 {
-    hm_wire_put_bytes(out, name);
-    hm_put_varint(out, sets ? sets->set_count : 0);
-    for (uint32_t i = 0; sets && i < sets->set_count; i++) {
-        const struct hm_dns_image_set *set = &sets->sets[i];
+    hm_wire_put_bytes(out, name->name);
+    hm_put_varint(out, name->set_count);
+    HM_EACH(name->sets, name->set_count, set) {
         hm_put_varint(out, set->type);
         hm_put_varint(out, set->ttl);
         hm_put_varint(out, set->count);
@@ -249,7 +240,7 @@ void hm_dns_image_write(const struct hm_dns_image *image, struct hm_buf *out)
     put_soa(out, image);
     hm_dns_image_walk_begin(&walk, NULL, image);
     while (hm_dns_image_walk_next(&walk, &before, &name)) {
-        put_name(out, name->name, name);
+        put_name(out, name);
     }
 }
 

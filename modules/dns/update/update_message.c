@@ -28,16 +28,14 @@ static bool read_record(struct hm_dns_decoder *decoder, struct hm_arena *arena,
 }
 
 /* Checks the form of a prerequisite (section 3.2.4). The content of the zone is checked later. */
-static enum hm_dns_rcode check_prerequisite(const struct hm_dns_update_record *record)
+static bool is_valid_prerequisite(const struct hm_dns_update_record *record)
 {
     bool has_data = record->rr_class == HM_DNS_CLASS_IN;
     bool is_one =
         has_data || record->rr_class == HM_DNS_CLASS_ANY || record->rr_class == HM_DNS_CLASS_NONE;
     bool type_fits =
         !hm_dns_type_is_meta(record->type) || (record->type == HM_DNS_ANY && !has_data);
-    return record->ttl == 0 && is_one && type_fits && (has_data || record->rdata.size == 0)
-               ? HM_DNS_NOERROR
-               : HM_DNS_FORMERR;
+    return record->ttl == 0 && is_one && type_fits && (has_data || record->rdata.size == 0);
 }
 
 /* Returns true if the record has RDATA, or its type allows empty RDATA. */
@@ -48,32 +46,26 @@ static bool has_data(const struct hm_dns_update_record *record)
 }
 
 /* Checks the form of a change (section 3.4.1.3). */
-static enum hm_dns_rcode check_change(const struct hm_dns_update_record *record)
+static bool is_valid_change(const struct hm_dns_update_record *record)
 {
-    bool is_valid = false;
     switch (record->rr_class) {
     case HM_DNS_CLASS_IN:
-        is_valid = !hm_dns_type_is_meta(record->type) && has_data(record) &&
-                   hm_dns_rdata_is_valid(record->type, record->rdata);
-        break;
+        return !hm_dns_type_is_meta(record->type) && has_data(record) &&
+               hm_dns_rdata_is_valid(record->type, record->rdata);
     case HM_DNS_CLASS_ANY:
-        is_valid = record->ttl == 0 && record->rdata.size == 0 &&
-                   (!hm_dns_type_is_meta(record->type) || record->type == HM_DNS_ANY);
-        break;
+        return record->ttl == 0 && record->rdata.size == 0 &&
+               (!hm_dns_type_is_meta(record->type) || record->type == HM_DNS_ANY);
     case HM_DNS_CLASS_NONE:
-        is_valid = record->ttl == 0 && !hm_dns_type_is_meta(record->type) && has_data(record);
-        break;
+        return record->ttl == 0 && !hm_dns_type_is_meta(record->type) && has_data(record);
     default:
-        break;
+        return false;
     }
-    return is_valid ? HM_DNS_NOERROR : HM_DNS_FORMERR;
 }
 
-static enum hm_dns_rcode
-read_section(struct hm_dns_decoder *decoder, size_t count, struct hm_arena *arena,
-             const struct hm_dns_name *zone,
-             enum hm_dns_rcode (*check)(const struct hm_dns_update_record *),
-             struct hm_dns_update_record **out)
+static enum hm_dns_rcode read_section(struct hm_dns_decoder *decoder, size_t count,
+                                      struct hm_arena *arena, const struct hm_dns_name *zone,
+                                      bool (*is_valid)(const struct hm_dns_update_record *),
+                                      struct hm_dns_update_record **out)
 {
     if (count > (decoder->message.size - decoder->at) / RECORD_MIN) {
         return HM_DNS_FORMERR;
@@ -86,9 +78,8 @@ read_section(struct hm_dns_decoder *decoder, size_t count, struct hm_arena *aren
         if (hm_dns_name_labels_before(&record->name, zone) < 0) {
             return HM_DNS_NOTZONE;
         }
-        enum hm_dns_rcode rcode = check(record);
-        if (rcode != HM_DNS_NOERROR) {
-            return rcode;
+        if (!is_valid(record)) {
+            return HM_DNS_FORMERR;
         }
     }
     return HM_DNS_NOERROR;
@@ -136,10 +127,10 @@ enum hm_dns_rcode hm_dns_update_read(struct hm_bytes message, struct hm_arena *a
     enum hm_dns_rcode rcode = read_zone(message, &decoder.at, &out->query);
     if (rcode == HM_DNS_NOERROR) {
         rcode = read_section(&decoder, out->prerequisite_count, arena, &out->query.name,
-                             check_prerequisite, &out->prerequisites);
+                             is_valid_prerequisite, &out->prerequisites);
     }
     if (rcode == HM_DNS_NOERROR) {
-        rcode = read_section(&decoder, out->change_count, arena, &out->query.name, check_change,
+        rcode = read_section(&decoder, out->change_count, arena, &out->query.name, is_valid_change,
                              &out->changes);
     }
     return rcode == HM_DNS_NOERROR ? read_additional(&decoder, arena, &out->query) : rcode;
