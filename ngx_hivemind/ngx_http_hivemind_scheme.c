@@ -3,6 +3,12 @@
 #include "ngx_hivemind/ngx_http_hivemind_identity.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 
+/* Like hm_text_is, but inline, because the generated server runs it twice for every header. */
+static inline bool is_key(struct hm_bytes key, const char *name)
+{
+    return key.size == strlen(name) && memcmp(key.data, name, key.size) == 0;
+}
+
 bool ngx_http_hivemind_is_https(ngx_http_request_t *r)
 {
     /* A subrequest has no `http_connection`. */
@@ -15,9 +21,9 @@ bool ngx_http_hivemind_is_https(ngx_http_request_t *r)
         HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
             struct hm_bytes key = {header->lowcase_key, header->lowcase_key ? header->key.len : 0};
             struct hm_bytes value = {header->value.data, header->value.len};
-            if (x_forwarded_proto.size == 0 && hm_text_is(key, "x-forwarded-proto")) {
+            if (x_forwarded_proto.size == 0 && is_key(key, "x-forwarded-proto")) {
                 x_forwarded_proto = hm_forwarded_next_item(&value);
-            } else if (forwarded_proto.size == 0 && hm_text_is(key, "forwarded")) {
+            } else if (forwarded_proto.size == 0 && is_key(key, "forwarded")) {
                 (void)hm_forwarded_next_parameter(&value, "proto", &forwarded_proto);
             }
         }
