@@ -7,8 +7,8 @@
 #include <string.h>
 
 /* Returns the index of a record, or its insertion point. */
-static size_t find_index(const struct hm_records *records, const struct hm_name *scope,
-                         struct hm_bytes key, bool *found)
+static size_t find_index(const struct hm_records *records, const char *scope, struct hm_bytes key,
+                         bool *found)
 {
     size_t low = 0, high = records->count;
     bool is_low_in_scope = false, is_high_in_scope = false;
@@ -16,8 +16,7 @@ static size_t find_index(const struct hm_records *records, const struct hm_name 
         size_t at = low + (high - low) / 2;
         const struct hm_record *record = records->items[at];
         /* Between two records of the scope, only the keys differ. */
-        int order =
-            is_low_in_scope && is_high_in_scope ? 0 : strcmp(record->scope.text, scope->text);
+        int order = is_low_in_scope && is_high_in_scope ? 0 : strcmp(record->scope.text, scope);
         bool is_in_scope = order == 0;
         if (is_in_scope) {
             order = hm_bytes_compare(record->key, key);
@@ -41,16 +40,15 @@ static size_t find_index(const struct hm_records *records, const struct hm_name 
 const struct hm_record *hm_records_find(const struct hm_records *records,
                                         const struct hm_name *scope, struct hm_bytes key)
 {
-    bool found;
-    size_t at = find_index(records, scope, key, &found);
-    return found ? records->items[at] : NULL;
+    return hm_records_of(records, scope->text, key);
 }
 
 const struct hm_record *hm_records_of(const struct hm_records *records, const char *scope,
                                       struct hm_bytes key)
 {
-    struct hm_name name = hm_name_of(scope);
-    return hm_records_find(records, &name, key);
+    bool found;
+    size_t at = find_index(records, scope, key, &found);
+    return found ? records->items[at] : NULL;
 }
 
 const struct hm_record *hm_records_of_host(const struct hm_records *records, const char *scope,
@@ -63,7 +61,7 @@ size_t hm_records_after(const struct hm_records *records, const struct hm_name *
                         struct hm_bytes key)
 {
     bool found;
-    size_t at = find_index(records, scope, key, &found);
+    size_t at = find_index(records, scope->text, key, &found);
     return found ? at + 1 : at;
 }
 
@@ -128,7 +126,7 @@ static bool put_record(struct hm_records *records, const struct hm_name *scope, 
                        struct hm_bytes value, uint64_t index)
 {
     bool found;
-    size_t at = find_index(records, scope, key, &found);
+    size_t at = find_index(records, scope->text, key, &found);
     if (found) {
         struct hm_record old = *records->items[at];
         if (index < old.index) {
@@ -160,7 +158,7 @@ static bool delete_record(struct hm_records *records, const struct hm_name *scop
                           struct hm_bytes key, uint64_t index)
 {
     bool found;
-    size_t at = find_index(records, scope, key, &found);
+    size_t at = find_index(records, scope->text, key, &found);
     if (!found || index < records->items[at]->index) {
         return false;
     }
@@ -191,22 +189,44 @@ static bool is_counted(const struct hm_change *changes, size_t at)
     return false;
 }
 
+/* Takes over the records of `added`, which are all new. Each old record moves at most once. */
+static void merge_records(struct hm_records *records, struct hm_records *added)
+{
+    const size_t total = records->count + added->count;
+    records->items = hm_grow(records->items, total, sizeof *records->items);
+    while (added->count) {
+        struct hm_record *record = added->items[--added->count];
+        size_t at = hm_records_after(records, &record->scope, record->key);
+        struct hm_record **place = records->items + at + added->count;
+        memmove(place + 1, records->items + at, (records->count - at) * sizeof *place);
+        *place = record;
+        records->count = at;
+    }
+    records->count = total;
+    records->bytes += added->bytes;
+    records->hosts_cost += added->hosts_cost;
+}
+
 /* The version increments must depend only on the event, not on the existing records: a consumer
  * that is loading the records page by page does not have all of them yet. */
 void hm_records_change(struct hm_records *records, const struct hm_change *changes, size_t count,
                        uint64_t index)
 {
+    HM_LOCAL(hm_records, added);
     for (size_t i = 0; i < count; i++) {
         const struct hm_change *change = &changes[i];
+        struct hm_records *table =
+            hm_records_find(records, &change->scope, change->key) ? records : &added;
         if (!is_counted(changes, i)) {
             count_change(records, &change->scope);
         }
         if (change->present) {
-            put_record(records, &change->scope, change->key, change->value, index);
+            put_record(table, &change->scope, change->key, change->value, index);
         } else {
-            delete_record(records, &change->scope, change->key, index);
+            delete_record(table, &change->scope, change->key, index);
         }
     }
+    merge_records(records, &added);
 }
 
 void hm_records_load(struct hm_records *records, const struct hm_record *record)

@@ -491,6 +491,37 @@ TEST(test_scopes_are_bounded)
     free_state(state);
 }
 
+TEST(test_changes_of_one_event_equal_single_changes)
+{
+    HM_LOCAL(hm_records, together);
+    HM_LOCAL(hm_records, singly);
+    static const char letters[] = "abcdefgh";
+    uint32_t random = 1;
+    for (uint64_t index = 1; index <= 200; index++) {
+        struct hm_change changes[12];
+        HM_EACH(changes, HM_COUNT(changes), change) {
+            random = random * 1664525u + 1013904223u;
+            const struct hm_bytes key = {(const uint8_t *)letters + (random >> 29), 1};
+            const struct hm_bytes value = {(const uint8_t *)letters, random >> 24 & 7};
+            const struct hm_name scope = hm_name_of(random >> 28 & 1 ? "a" : "b");
+            *change = (struct hm_change){scope, key, random >> 27 & 1, value};
+            if (change->present) {
+                hm_records_put(&singly, &scope, key, value, index);
+            } else {
+                hm_records_delete(&singly, &scope, key, index);
+            }
+        }
+        hm_records_change(&together, changes, HM_COUNT(changes), index);
+        assert_int_equal(together.count, singly.count);
+        assert_int_equal(together.bytes, singly.bytes);
+        for (size_t i = 0; i < singly.count; i++) {
+            const struct hm_record *a = together.items[i], *b = singly.items[i];
+            assert_true(hm_name_equal(&a->scope, &b->scope) && hm_bytes_equal(a->key, b->key));
+            assert_true(hm_bytes_equal(a->value, b->value) && a->index == b->index);
+        }
+    }
+}
+
 /* Installs a snapshot with `count` records, all in one scope that sorts before the hosts scope. */
 static void fill_records(struct hm_state *state, uint32_t count)
 {
