@@ -115,8 +115,7 @@ enum hm_status hm_raft_bootstrap_with(struct hm_raft *raft, hm_ms now, uint64_t 
 void raft_voters_applied(struct hm_raft *raft, uint64_t index)
 {
     hm_outbox_notify(&raft->outbox, HM_RAFT_VOTERS_CHANGED, NULL, index);
-    bool is_in = raft_voters_find(raft->voters, raft->voters_count, &raft->config.self.id) <
-                 raft->voters_count;
+    bool is_in = hm_raft_voter(raft, &raft->config.self.id) != NULL;
     if (index < raft->voters_index) {
         return;
     }
@@ -295,52 +294,39 @@ uint64_t hm_raft_generation(const struct hm_raft *raft)
 
 /* ---- input, time, output ---- */
 
-/* All Raft messages begin with the log id and the term. A node without a log accepts any term. */
-static bool is_term_possible(const struct hm_raft *raft, const struct hm_message *message)
+/* Checks the log id and the term, with which all Raft messages begin. A node without a log accepts
+ * any term. */
+static bool is_acceptable(const struct hm_raft *raft, const struct hm_message *message)
 {
     bool has_log = raft->voters_count || raft_log_last(&raft->log);
     uint64_t max_term = has_log ? raft->term + TERM_STEP : RAFT_NUMBER_MAX;
-    return message->append.term <= hm_min(max_term, RAFT_NUMBER_MAX);
+    return message->append.log == raft->config.log &&
+           message->append.term <= hm_min(max_term, RAFT_NUMBER_MAX);
 }
 
 static enum hm_status dispatch_message(struct hm_raft *raft, const struct hm_peer *from,
                                        const struct hm_message *message)
 {
-    uint32_t log = raft->config.log;
-    if (!is_term_possible(raft, message)) {
+    if (!is_acceptable(raft, message)) {
         return HM_BAD_BYTES;
     }
     switch ((int)message->kind) {
     case HM_MSG_vote_request:
-        return message->vote_request.log != log
-                   ? HM_BAD_BYTES
-                   : raft_on_vote_request(raft, from, &message->vote_request);
+        return raft_on_vote_request(raft, from, &message->vote_request);
     case HM_MSG_vote_reply:
-        return message->vote_reply.log != log
-                   ? HM_BAD_BYTES
-                   : raft_on_vote_reply(raft, from, &message->vote_reply);
+        return raft_on_vote_reply(raft, from, &message->vote_reply);
     case HM_MSG_append:
-        return message->append.log != log ? HM_BAD_BYTES
-                                          : raft_on_append(raft, from, &message->append);
+        return raft_on_append(raft, from, &message->append);
     case HM_MSG_append_reply:
-        return message->append_reply.log != log
-                   ? HM_BAD_BYTES
-                   : raft_on_append_reply(raft, from, &message->append_reply);
+        return raft_on_append_reply(raft, from, &message->append_reply);
     case HM_MSG_snapshot_chunk:
-        return message->snapshot_chunk.log != log
-                   ? HM_BAD_BYTES
-                   : raft_on_snapshot_chunk(raft, from, &message->snapshot_chunk);
+        return raft_on_snapshot_chunk(raft, from, &message->snapshot_chunk);
     case HM_MSG_snapshot_reply:
-        return message->snapshot_reply.log != log
-                   ? HM_BAD_BYTES
-                   : raft_on_snapshot_reply(raft, from, &message->snapshot_reply);
+        return raft_on_snapshot_reply(raft, from, &message->snapshot_reply);
     case HM_MSG_timeout_now:
-        return message->timeout_now.log != log
-                   ? HM_BAD_BYTES
-                   : raft_on_timeout_now(raft, from, &message->timeout_now);
+        return raft_on_timeout_now(raft, from, &message->timeout_now);
     case HM_MSG_forgotten:
-        return message->forgotten.log != log ? HM_BAD_BYTES
-                                             : raft_on_forgotten(raft, from, &message->forgotten);
+        return raft_on_forgotten(raft, from, &message->forgotten);
     }
     return HM_BAD_BYTES;
 }
@@ -353,8 +339,8 @@ enum hm_status hm_raft_input(struct hm_raft *raft, hm_ms now, const struct hm_pe
         return HM_BAD_BYTES;
     }
     if (raft->failed) {
-        if (message->kind == HM_MSG_append && message->append.log == raft->config.log &&
-            message->append.generation == raft->generation && is_term_possible(raft, message)) {
+        if (message->kind == HM_MSG_append && message->append.generation == raft->generation &&
+            is_acceptable(raft, message)) {
             raft_on_append_without_disk(raft, from, &message->append);
             raft_check(raft);
         }
