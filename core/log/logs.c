@@ -56,15 +56,9 @@ void hm_logs_free(struct hm_logs *logs)
     if (!logs) {
         return;
     }
-    for (size_t i = 0; i < logs->count; i++) {
-        hm_participant_free(logs->items[i].participant);
-    }
-    for (size_t i = 0; i < logs->idle_count; i++) {
-        hm_idle_fini(&logs->idle[i]);
-    }
+    HM_FREE_ALL(logs->items, logs->count, item, hm_participant_free(item->participant));
+    HM_FREE_ALL(logs->idle, logs->idle_count, idle, hm_idle_fini(idle));
     hm_journal_free(logs->journal);
-    hm_free(logs->idle);
-    hm_free(logs->items);
     hm_free(logs->writes);
     hm_free(logs);
 }
@@ -276,8 +270,7 @@ static void restore_message(void *context, const struct hm_message *message)
     }
     if (!participant) {
         append_to_idle_log(recovery->logs, message);
-    }
-    if (participant && hm_raft_restore(hm_participant_raft(participant), message) != HM_OK) {
+    } else if (hm_raft_restore(hm_participant_raft(participant), message) != HM_OK) {
         recovery->damaged = true;
     }
 }
@@ -332,12 +325,7 @@ void hm_logs_tick(struct hm_logs *logs, hm_ms now)
 
 hm_ms hm_logs_deadline(const struct hm_logs *logs)
 {
-    hm_ms soonest = HM_NEVER;
-    for (size_t i = 0; i < logs->count; i++) {
-        hm_ms deadline = hm_participant_deadline(logs->items[i].participant);
-        soonest = hm_min(deadline, soonest);
-    }
-    return soonest;
+    return HM_MIN_OF(logs->items, logs->count, item, hm_participant_deadline(item->participant));
 }
 
 void hm_logs_peer_reset(struct hm_logs *logs, hm_ms now, const struct hm_id *peer)

@@ -32,13 +32,6 @@ void hm_retained_limit(struct hm_retained_entries *retained, struct hm_log_reten
     trim_entries(retained);
 }
 
-static void move_locations(struct hm_retained_entries *retained)
-{
-    memmove(retained->locations, retained->locations + retained->location_first,
-            retained->location_count * sizeof *retained->locations);
-    retained->location_first = 0;
-}
-
 void hm_retained_add(struct hm_retained_entries *retained, const struct hm_log_entry *entry,
                      uint64_t raft_index)
 {
@@ -133,7 +126,9 @@ void hm_retained_pack(struct hm_retained_entries *retained, uint64_t raft_index)
         index++;
     }
     if (retained->location_first > retained->location_count) {
-        move_locations(retained);
+        memmove(retained->locations, retained->locations + retained->location_first,
+                retained->location_count * sizeof *retained->locations);
+        retained->location_first = 0;
         retained->locations =
             hm_shrink(retained->locations, retained->location_count, sizeof *retained->locations);
     }

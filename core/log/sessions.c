@@ -136,15 +136,8 @@ void hm_sessions_expire(struct hm_sessions *sessions, uint64_t now_ms)
     if (sessions->count == 0 || sessions->oldest_ms >= limit_ms) {
         return;
     }
-    size_t retained_count = 0;
-    sessions->oldest_ms = UINT64_MAX;
-    HM_EACH(sessions->items, sessions->count, session) {
-        if (session->used_ms >= limit_ms) {
-            sessions->oldest_ms = hm_min(session->used_ms, sessions->oldest_ms);
-            sessions->items[retained_count++] = *session;
-        }
-    }
-    sessions->count = retained_count;
+    HM_FILTER(sessions->items, sessions->count, session, session->used_ms >= limit_ms);
+    sessions->oldest_ms = HM_MIN_OF(sessions->items, sessions->count, session, session->used_ms);
 }
 
 enum hm_status hm_sessions_load(struct hm_sessions *sessions, const struct hm_session *items,

@@ -17,14 +17,12 @@
 
 struct journal_log *journal_log_of(struct hm_journal *journal, uint32_t log)
 {
-    for (size_t i = 0; i < journal->log_count; i++) {
-        if (journal->logs[i].log == log) {
-            return &journal->logs[i];
-        }
+    struct journal_log *found = HM_FIND(journal->logs, journal->log_count, one, one->log == log);
+    if (!found) {
+        found = &HM_APPEND(journal->logs, journal->log_count);
+        *found = (struct journal_log){.log = log};
     }
-    struct journal_log *added = &HM_APPEND(journal->logs, journal->log_count);
-    *added = (struct journal_log){.log = log};
-    return added;
+    return found;
 }
 
 static void truncate_runs(struct journal_log *log, uint64_t first_index)
@@ -136,18 +134,9 @@ void hm_journal_free(struct hm_journal *journal)
     if (!journal) {
         return;
     }
-    for (size_t i = 0; i < journal->pending_count; i++) {
-        pending_fini(&journal->pending[i]);
-    }
-    for (size_t i = 0; i < journal->segment_count; i++) {
-        hm_free(journal->segments[i].covers);
-    }
-    for (size_t i = 0; i < journal->log_count; i++) {
-        hm_free(journal->logs[i].runs);
-    }
-    hm_free(journal->pending);
-    hm_free(journal->segments);
-    hm_free(journal->logs);
+    HM_FREE_ALL(journal->pending, journal->pending_count, pending, pending_fini(pending));
+    HM_FREE_ALL(journal->segments, journal->segment_count, segment, hm_free(segment->covers));
+    HM_FREE_ALL(journal->logs, journal->log_count, log, hm_free(log->runs));
     hm_free(journal->maintenance_ops);
     HM_FREE_ALL(journal->sides, journal->side_count, side, hm_buf_fini(&side->content));
     hm_buf_fini(&journal->record);

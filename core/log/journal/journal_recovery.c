@@ -61,10 +61,8 @@ static struct journal_replay *replay_of(struct recovery *recovery, uint32_t log)
 static bool parse_name(const char *name, const char *prefix, size_t digits, uint64_t *out)
 {
     size_t start = strlen(prefix);
-    if (strncmp(name, prefix, start) != 0 || strlen(name) != start + digits) {
-        return false;
-    }
-    if (strspn(name + start, "0123456789abcdef") != digits) {
+    if (strncmp(name, prefix, start) != 0 || strlen(name) != start + digits ||
+        strspn(name + start, "0123456789abcdef") != digits) {
         return false;
     }
     *out = strtoull(name + start, NULL, 16);
@@ -716,11 +714,8 @@ enum hm_status hm_journal_recover(struct hm_journal *journal, const struct hm_di
             journal_replay_emit(&recovery.replays[i], restore, context);
         }
     }
-    for (size_t i = 0; i < recovery.segment_count; i++) {
-        close_segment(&recovery.segments[i]);
-    }
+    HM_FREE_ALL(recovery.segments, recovery.segment_count, segment, close_segment(segment));
     HM_FREE_ALL(recovery.replays, recovery.replay_count, replay, journal_replay_fini(replay));
-    hm_free(recovery.segments);
     hm_arena_fini(&recovery.arena);
     hm_arena_fini(&recovery.record);
     return status;

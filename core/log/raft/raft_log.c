@@ -43,9 +43,7 @@ static void release_entries(struct raft_log *log, size_t first, size_t end)
 {
     for (size_t i = first; i < end; i++) {
         log->bytes -= log->entries[i].body.size;
-        if (log->entries[i].body.size) {
-            hm_bytes_free(log->entries[i].body);
-        }
+        hm_bytes_free(log->entries[i].body);
     }
 }
 

@@ -51,8 +51,7 @@ void raft_peers_sync(struct hm_raft *raft)
     }
     size_t retained_count = 0;
     HM_EACH(raft->peers, raft->peers_count, peer) {
-        bool stays =
-            raft_voters_find(raft->voters, raft->voters_count, &peer->peer.id) < raft->voters_count;
+        bool stays = hm_raft_voter(raft, &peer->peer.id) != NULL;
         if (!stays && !peer->leaving_until) {
             peer->voting = false;
             peer->leaving_until = raft->now + LEAVING_ELECTIONS * raft->config.election_ms;

@@ -106,20 +106,12 @@ void raft_truncate(struct hm_raft *raft, uint64_t from)
     }
     raft_log_truncate(&raft->log, from);
     HM_EACH(raft->writes, raft->writes_count, write) {
-        if (write->last_index >= from) {
-            write->last_index = from - 1;
-        }
+        write->last_index = hm_min(write->last_index, from - 1);
     }
     raft->unsaved = hm_min(raft->unsaved, from);
-    if (raft->durable_index >= from) {
-        raft->durable_index = from - 1;
-    }
-    if (raft->ack_match >= from) {
-        raft->ack_match = from - 1;
-    }
-    if (raft->ack_sent >= from) {
-        raft->ack_sent = from - 1;
-    }
+    raft->durable_index = hm_min(raft->durable_index, from - 1);
+    raft->ack_match = hm_min(raft->ack_match, from - 1);
+    raft->ack_sent = hm_min(raft->ack_sent, from - 1);
     if (raft->voters_index >= from) {
         raft_voters_reload(raft);
     }
@@ -296,9 +288,7 @@ void hm_raft_export_log(const struct hm_raft *raft, uint64_t index, hm_raft_expo
         export_snapshot(raft->snapshot, take, context);
         index = raft->snapshot->last_index;
     }
-    if (last >= raft->unsaved) {
-        last = raft->unsaved - 1;
-    }
+    last = hm_min(last, raft->unsaved - 1);
     while (index < last) {
         uint32_t count =
             raft_log_batch(&raft->log, index + 1, WRITE_ENTRIES_MAX, raft->config.batch_bytes_max);

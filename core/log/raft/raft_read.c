@@ -3,13 +3,6 @@
 
 #define READS_MAX 65536u
 
-static void demand_heartbeats(struct hm_raft *raft)
-{
-    for (size_t i = 0; i < raft->peers_count; i++) {
-        raft->peers[i].heartbeat_due = true;
-    }
-}
-
 /* Returns the latest round acknowledged by a majority, including the leader. */
 static uint64_t confirmed_round(const struct hm_raft *raft)
 {
@@ -29,7 +22,9 @@ static void start_round(struct hm_raft *raft)
         raft->reads[i].round = raft->round + 1;
     }
     raft->round++;
-    demand_heartbeats(raft);
+    HM_EACH(raft->peers, raft->peers_count, peer) {
+        peer->heartbeat_due = true;
+    }
 }
 
 void raft_reads_confirm(struct hm_raft *raft)

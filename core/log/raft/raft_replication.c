@@ -166,9 +166,7 @@ static void handle_accepted(struct hm_raft *raft, struct raft_peer *peer,
     if (reply->match > peer->match) {
         peer->match = reply->match;
         peer->match_round = raft->round;
-        if (peer->next <= peer->match) {
-            peer->next = peer->match + 1;
-        }
+        peer->next = hm_max(peer->next, peer->match + 1);
     }
     while (peer->flights_count && peer->flights[peer->flights_first] <= peer->match) {
         peer->flights_first = (peer->flights_first + 1) % raft->config.inflight_max;
