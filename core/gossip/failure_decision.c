@@ -61,12 +61,8 @@ enum {
 void hm_failure_decision_init(struct hm_failure_decision *decision,
                               const struct hm_failure_decision_config *config)
 {
-    *decision = (struct hm_failure_decision){.config = *config,
-                                             .tick_at = HM_NEVER,
-                                             .decided_at = HM_NEVER,
-                                             .settled_at = HM_NEVER,
-                                             .new_marks_at = HM_NEVER,
-                                             .repeat_marks_at = HM_NEVER};
+    *decision = (struct hm_failure_decision){.config = *config};
+    hm_failure_decision_clear(decision);
 }
 
 void hm_failure_decision_clear(struct hm_failure_decision *decision)
@@ -488,9 +484,7 @@ static void handle_suspect(struct hm_failure_decision *decision, hm_ms now,
         return;
     }
     struct hm_failure_decision_vote *vote = find_vote(inquiry, &from->id);
-    if (suspect->incarnation > inquiry->incarnation) {
-        inquiry->incarnation = suspect->incarnation;
-    }
+    inquiry->incarnation = hm_max(inquiry->incarnation, suspect->incarnation);
     inquiry->probe_failed = true;
     if (vote) {
         vote->response = vote->response == GONE ? GONE : PROBING;
@@ -839,7 +833,5 @@ void hm_failure_marks_fini(struct hm_failure_marks *marks)
 
 hm_ms hm_failure_decision_deadline(const struct hm_failure_decision *decision)
 {
-    hm_ms reported = removal_due(decision);
-    hm_ms marked = marks_due(decision);
-    return hm_min(hm_min(reported, marked), decision->tick_at);
+    return hm_min(hm_min(removal_due(decision), marks_due(decision)), decision->tick_at);
 }

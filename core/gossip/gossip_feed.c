@@ -348,9 +348,8 @@ void hm_feed_publish(struct hm_feed *feed, hm_ms now, const struct hm_event *eve
 
 static void plan_pull(struct hm_feed *feed, hm_ms at)
 {
-    bool idle = feed->pull_until == HM_NEVER;
-    if (idle && (feed->pull_at == HM_NEVER || at < feed->pull_at)) {
-        feed->pull_at = at;
+    if (feed->pull_until == HM_NEVER) {
+        feed->pull_at = hm_min(at, feed->pull_at);
     }
 }
 
@@ -493,27 +492,17 @@ void hm_feed_note_peer_position(struct hm_feed *feed, hm_ms now, const struct hm
 
 /* ---- messages ---- */
 
-static void send_range_start(const struct hm_feed *feed, struct hm_message *message,
-                             struct hm_feed_position after)
-{
-    *message = HM_MSG(feed_range);
-    message->feed_range.feed = feed->config.feed;
-    message->feed_range.after = after;
-    message->feed_range.latest = feed->cursor;
-}
-
 /* Sends an empty range, which only reports this node's position. */
 static void send_position(struct hm_feed *feed, const struct hm_peer *to)
 {
-    struct hm_message message;
-    send_range_start(feed, &message, feed->cursor);
+    struct hm_message message = HM_MSG(feed_range, .feed = feed->config.feed, .after = feed->cursor,
+                                       .latest = feed->cursor);
     hm_outbox_send(&feed->outbox, to, &message);
 }
 
 static void send_range(struct hm_feed *feed, const struct hm_peer *to,
                        struct hm_feed_position after)
 {
-    struct hm_message message;
     struct hm_message decoded;
     struct hm_event *events = hm_arena_alloc(&feed->arena, RANGE_EVENTS_MAX, sizeof *events);
     uint32_t count = 0;
@@ -527,9 +516,9 @@ static void send_range(struct hm_feed *feed, const struct hm_peer *to,
         }
         events[count++] = *decode_event(feed, held->bytes, &decoded);
     }
-    send_range_start(feed, &message, after);
-    message.feed_range.events = events;
-    message.feed_range.events_count = count;
+    struct hm_message message =
+        HM_MSG(feed_range, .feed = feed->config.feed, .after = after, .latest = feed->cursor,
+               .events = events, .events_count = count);
     hm_outbox_send(&feed->outbox, to, &message);
 }
 

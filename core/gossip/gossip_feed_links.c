@@ -54,18 +54,11 @@ struct hm_peer hm_feed_peer_of(const struct hm_feed *feed, const struct hm_feed_
 
 void hm_feed_check_links(const struct hm_feed *feed)
 {
-    unsigned first = 0;
-    unsigned announcer_count = 0;
     HM_EACH(feed->links, feed->count, link) {
         HM_ASSERT(!link->first || link->peer_mode == HM_FEED_PUSHES);
-        if (link->first) {
-            first++;
-        }
-        if (link->peer_mode == HM_FEED_ANNOUNCES) {
-            announcer_count++;
-        }
     }
-    HM_ASSERT(first <= 1 && announcer_count <= 1);
+    HM_ASSERT(HM_SUM(feed->links, feed->count, link, link->first) <= 1);
+    HM_ASSERT(HM_SUM(feed->links, feed->count, link, link->peer_mode == HM_FEED_ANNOUNCES) <= 1);
     HM_ASSERT(!feed->links[feed->count].first);
 }
 

@@ -411,12 +411,9 @@ hm_ms hm_partial_view_deadline(const struct hm_partial_view *slice)
 
 static void add_distinct(struct hm_peer *out, size_t *count, const struct hm_peer *peer)
 {
-    for (size_t i = 0; i < *count; i++) {
-        if (hm_id_equal(&out[i].id, &peer->id)) {
-            return;
-        }
+    if (!HM_FIND(out, *count, known, hm_id_equal(&known->id, &peer->id))) {
+        out[(*count)++] = *peer;
     }
-    out[(*count)++] = *peer;
 }
 
 static void add_nearest(const struct hm_partial_view *slice, uint32_t direction,
@@ -467,11 +464,9 @@ bool hm_partial_view_holds(const struct hm_partial_view *slice, const struct hm_
     if (find_member(slice, id) < slice->count) {
         return true;
     }
-    for (uint8_t i = 0; i < slice->reported_count; i++) {
-        for (uint8_t j = 0; j < slice->reported[i].count; j++) {
-            if (hm_id_equal(&slice->reported[i].peers[j].id, id)) {
-                return true;
-            }
+    HM_EACH(slice->reported, slice->reported_count, reply) {
+        if (HM_FIND(reply->peers, reply->count, peer, hm_id_equal(&peer->id, id))) {
+            return true;
         }
     }
     return false;

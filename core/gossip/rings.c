@@ -229,12 +229,7 @@ size_t hm_rings_neighbors(const struct hm_rings *rings, uint32_t number, const s
 
 static void add_distinct(uint32_t *out, size_t *count, size_t capacity, uint32_t member)
 {
-    for (size_t i = 0; i < *count; i++) {
-        if (out[i] == member) {
-            return;
-        }
-    }
-    if (*count < capacity) {
+    if (*count < capacity && !HM_FIND(out, *count, known, *known == member)) {
         out[(*count)++] = member;
     }
 }

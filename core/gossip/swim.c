@@ -96,8 +96,7 @@ static uint32_t latency_allowance_ms(const struct hm_swim *swim,
 
 static void adjust_health(struct hm_swim *swim, uint32_t worse)
 {
-    swim->health += worse;
-    swim->health = hm_min(swim->health, HM_SWIM_HEALTH_MAX);
+    swim->health = hm_min(swim->health + worse, HM_SWIM_HEALTH_MAX);
 }
 
 static void forget_refusals(struct hm_swim_member *member)
@@ -132,7 +131,7 @@ static void suspect_member(struct hm_swim *swim, hm_ms now, struct hm_swim_membe
     member->since = now + latency_allowance_ms(swim, member); /* allow time for a refutation */
     member->urgent_at = now + TIMEOUT_MS;
     probe_sooner(now, member);
-    hm_swim_send_suspect(swim, &member->peer, member); /* only the member can refute */
+    hm_swim_send_suspect(swim, member); /* only the member can refute */
     hm_swim_notify(swim, HM_SWIM_SUSPECT, member);
 }
 
@@ -243,7 +242,7 @@ static void send_probe_ping(struct hm_swim *swim, hm_ms now, struct hm_swim_memb
                      (member->has_session ? 0u : HM_SWIM_WANTS_FULL);
     member->has_session = false;
     if (member->state == HM_SWIM_STATE_SUSPECT || member->state == HM_SWIM_STATE_GONE) {
-        hm_swim_send_suspect(swim, &member->peer, member);
+        hm_swim_send_suspect(swim, member);
     }
     hm_swim_send_ping(swim, &member->peer, probe->nonce, wants);
 }
@@ -366,12 +365,10 @@ static void probe_failed(struct hm_swim *swim, hm_ms now, struct hm_swim_member 
 static void request_indirect_probes(struct hm_swim *swim, struct hm_swim_member *member)
 {
     struct hm_swim_probe *probe = &member->probe;
-    struct hm_message message = HM_MSG(probe_request);
+    struct hm_message message = HM_MSG(probe_request, .nonce = probe->nonce,
+                                       .target = member->peer.id, .target_addr = member->peer.addr);
     size_t all = swim->count + swim->helper_count;
     size_t wanted = HELPERS;
-    message.probe_request.nonce = probe->nonce;
-    message.probe_request.target = member->peer.id;
-    message.probe_request.target_addr = member->peer.addr;
     probe->indirect = true;
     probe->try_at = HM_NEVER;
     for (size_t i = 0; i < all && wanted > 0; i++) { /* selection sampling (Knuth 3.4.2, S) */
@@ -618,27 +615,21 @@ static enum hm_status handle_result(struct hm_swim *swim, hm_ms now,
 }
 
 /* Refutes a suspicion of this node by sending `alive` with a higher incarnation. */
-static enum hm_status refute_suspicion(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
-                                       uint64_t suspected_incarnation)
+static enum hm_status handle_suspect(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
+                                     const struct hm_suspect *message)
 {
-    if (suspected_incarnation > swim->incarnation + REFUTE_STEP_MAX) {
+    if (!hm_id_equal(&message->target, &swim->config.self.id)) {
+        return HM_NOT_FOUND; /* suspicions of other nodes come by hm_swim_inquire */
+    }
+    if (message->incarnation > swim->incarnation + REFUTE_STEP_MAX) {
         return HM_STALE; /* bogus incarnation; refuting it could overflow into the next boot */
     }
-    if (suspected_incarnation >= swim->incarnation) {
-        swim->incarnation = suspected_incarnation + 1;
+    if (message->incarnation >= swim->incarnation) {
+        swim->incarnation = message->incarnation + 1;
         adjust_health(swim, 1);
     }
     hm_swim_send_alive(swim, now, from);
     return HM_OK;
-}
-
-static enum hm_status handle_suspect(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
-                                     const struct hm_suspect *message)
-{
-    if (hm_id_equal(&message->target, &swim->config.self.id)) {
-        return refute_suspicion(swim, now, from, message->incarnation);
-    }
-    return HM_NOT_FOUND; /* suspicions of other nodes come by hm_swim_inquire */
 }
 
 static enum hm_status handle_alive(struct hm_swim *swim, const struct hm_alive *message)

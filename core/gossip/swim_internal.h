@@ -40,8 +40,7 @@ void hm_swim_send_ping(struct hm_swim *swim, const struct hm_peer *to, uint32_t 
 /* Sends an ack. `again_ms` is the delay until the observer's next probe, or 0 if not requested. */
 void hm_swim_send_ack(struct hm_swim *swim, hm_ms now, const struct hm_peer *to,
                       const struct hm_ping *ping, hm_ms again_ms);
-void hm_swim_send_suspect(struct hm_swim *swim, const struct hm_peer *to,
-                          const struct hm_swim_member *member);
+void hm_swim_send_suspect(struct hm_swim *swim, const struct hm_swim_member *member);
 void hm_swim_send_alive(struct hm_swim *swim, hm_ms now, const struct hm_peer *to);
 void hm_swim_send_result(struct hm_swim *swim, const struct hm_peer *to, uint32_t nonce,
                          const struct hm_id *target, bool responded, uint64_t incarnation);

@@ -30,10 +30,9 @@ void hm_swim_send_ack(struct hm_swim *swim, hm_ms now, const struct hm_peer *to,
                          .state = swim->state_feed_position));
 }
 
-void hm_swim_send_suspect(struct hm_swim *swim, const struct hm_peer *to,
-                          const struct hm_swim_member *member)
+void hm_swim_send_suspect(struct hm_swim *swim, const struct hm_swim_member *member)
 {
-    hm_outbox_send(&swim->outbox, to,
+    hm_outbox_send(&swim->outbox, &member->peer,
                    &HM_MSG(suspect, .target = member->peer.id, .target_addr = member->peer.addr,
                            .incarnation = member->incarnation, .suspected = true,
                            .by = swim->config.self.id));

@@ -62,11 +62,9 @@ static bool has_lost_subject(const struct hm_swim *swim, const struct hm_peer *s
                              size_t count)
 {
     for (size_t i = 0; i < swim->count && !swim->members[i].temporary; i++) {
-        bool stays = false;
-        for (size_t k = 0; k < count && !stays; k++) {
-            stays = hm_id_equal(&subjects[k].id, &swim->members[i].peer.id);
-        }
-        if (!stays && (swim->members[i].state != HM_SWIM_STATE_ALIVE || swim->members[i].lossy)) {
+        const struct hm_swim_member *member = &swim->members[i];
+        bool stays = HM_FIND(subjects, count, one, hm_id_equal(&one->id, &member->peer.id));
+        if (!stays && (member->state != HM_SWIM_STATE_ALIVE || member->lossy)) {
             return true;
         }
     }
