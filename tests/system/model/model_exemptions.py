@@ -91,8 +91,19 @@ def has_refused_site(committed, instances, previous=None):
                             for instance in instances)
 
 
+BRAKE_HOSTS, BRAKE_WINDOW_S = 3, 11
+
+
+def may_engage_removal_brake(run, host):
+    """The model has no clock, and so no removal brake (failure-detection.md). The failure of a third host waits."""
+    recent = {other for other, failed_at in run.failure_times.items() if time.monotonic() < failed_at + BRAKE_WINDOW_S}
+    return len(recent | {host}) >= BRAKE_HOSTS
+
+
 def reason_to_omit_restore(state):
     """Returns None if the manual decides the result of a restore."""
+    if sum(state.hosts[host] != "running" for host in state.backup.instances) >= BRAKE_HOSTS:
+        return "the missing hosts would engage the removal brake"
     owners = {**state.backup.owners, **state.backup.reserved}
     if any(owners.get(site, instance.service) != instance.service for instance in state.registrations.values() for site in instance.vhosts):
         return "the operator would have to repeat a takeover"

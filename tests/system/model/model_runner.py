@@ -9,6 +9,7 @@ import time
 
 import model_exemptions as exemptions
 import model_invariants as invariants
+from cluster import until
 from model_balancing import Pool, is_split_accepted
 from model_cluster import LiveCluster
 from model_names import CLIENTS, DOMAINS, INTRUDER, PANEL, ROUTED_PATHS, SHOP, UPLOAD_BYTES
@@ -98,6 +99,7 @@ class Run:
         self.alerted_problems = set()  # the critical problems that have lasted since the step await-alerts
         self.past_problems = set()  # the critical problems of all steps so far
         self.restored_at = -math.inf
+        self.failure_times = {}  # by host
         self.denials = {}  # request: (whether it was denied, the router), for each response since the last site command or restore
         self.lingering = {}  # site: the time until which nginx may still know the withdrawn site
         self.last_routers = {}  # site: the router of the last earlier step in which the site had an owner
@@ -224,10 +226,15 @@ class Run:
             self.execute_site_command(step)
         elif step.verb == "broken-page":
             self.request_broken_page()
+        elif step.verb in ("crash", "shut-down"):
+            until("the earlier failures are old enough", lambda: not exemptions.may_engage_removal_brake(self, step.actor), 30)
+            self.cluster.run_event(step)
+            self.failure_times[step.actor] = time.monotonic()
         else:
             self.cluster.run_event(step)
         if step.verb == "restore":
             self.restored_at = time.monotonic()
+            self.failure_times = dict.fromkeys(self.failure_times, self.restored_at)  # the hosts can fail again, or be in the backup
         self.note_withdrawn_sites()
         self.possible_routers = self.list_possible_routers()
         if step.actor == "nginx":
