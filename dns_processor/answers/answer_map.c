@@ -525,9 +525,8 @@ enum hm_status hm_dns_map_add_zone(struct hm_dns_map *map, const struct hm_dns_n
     zone->name = *apex;
     zone->delegated = delegated;
     zone->map = map;
-    map->zones = hm_grow(map->zones, map->zone_count, sizeof(struct hm_dns_zone *));
-    zone->index = map->zone_count++;
-    map->zones[zone->index] = zone;
+    zone->index = map->zone_count;
+    HM_APPEND(map->zones, map->zone_count) = zone;
     hm_index_add(&map->zones_by_name, hm_dns_apex_hash(apex), (uint32_t)zone->index);
     enum hm_status status = hm_dns_map_put(map, zone, apex, NULL, 0);
     HM_ASSERT(status == HM_OK);

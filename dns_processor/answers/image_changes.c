@@ -79,14 +79,13 @@ void hm_dns_image_changes_put(struct hm_dns_image_changes *changes, const struct
                               const struct hm_dns_set *sets, size_t count, bool limited)
 {
     struct hm_dns_image_set *copies = hm_arena_alloc(&changes->arena, count, sizeof *copies);
-    uint8_t *wire = hm_arena_alloc(&changes->arena, name->size, 1);
-    memcpy(wire, name->wire, name->size);
+    struct hm_bytes owner = hm_arena_copy(&changes->arena, hm_dns_name_bytes(name));
     for (size_t i = 0; i < count; i++) {
         copies[i] = copy_set(&changes->arena, name, &sets[i], limited);
     }
     HM_SORT(copies, count, compare_types);
     HM_APPEND(changes->names, changes->count) =
-        (struct hm_dns_image_name){{wire, name->size}, (uint32_t)count, copies};
+        (struct hm_dns_image_name){owner, (uint32_t)count, copies};
 }
 
 struct hm_dns_image *hm_dns_image_changes_apply(struct hm_dns_image_changes *changes,

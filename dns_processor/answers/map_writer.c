@@ -83,17 +83,11 @@ static void write_name(struct hm_dns_writer *writer, const struct hm_dns_name_wr
     }
 }
 
-static void free_sets(const struct hm_dns_set *sets, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        struct hm_dns_set set = sets[i];
-        hm_dns_set_fini(&set);
-    }
-}
-
 static void free_order(struct writer_job *order)
 {
-    free_sets(order->sets, order->count);
+    for (size_t i = 0; i < order->count; i++) {
+        hm_dns_set_fini(&order->sets[i]);
+    }
     hm_free(order);
 }
 
@@ -241,11 +235,6 @@ static void unlock_waiting(struct hm_dns_writer *writer)
     }
 }
 
-static void add_order(struct batch *batch, struct writer_job *order)
-{
-    HM_APPEND(batch->orders, batch->count) = order;
-}
-
 static bool is_same_name(const struct hm_dns_name_write *a, const struct hm_dns_name_write *b)
 {
     return a->map == b->map && a->zone == b->zone && hm_dns_name_equal(&a->name, &b->name);
@@ -270,7 +259,7 @@ void hm_dns_writer_put(struct hm_dns_writer *writer, const struct hm_dns_name_wr
         batch->orders[waiting] = order;
     } else {
         hm_index_add(&batch->by_name, hash, (uint32_t)batch->count);
-        add_order(batch, order);
+        HM_APPEND(batch->orders, batch->count) = order;
     }
     unlock_waiting(writer);
     if (replaced) {
@@ -292,7 +281,7 @@ void hm_dns_writer_run(struct hm_dns_writer *writer, void (*run)(void *argument)
     order->run = run;
     order->argument = argument;
     struct batch *batch = lock_waiting(writer);
-    add_order(batch, order);
+    HM_APPEND(batch->orders, batch->count) = order;
     /* Earlier jobs must run before this job, so later jobs must not replace them. */
     if (batch->by_name.used) {
         hm_index_clear(&batch->by_name);

@@ -16,6 +16,14 @@ static struct hm_dns_forward_zone *forward_of(const struct hm_dns_build *build,
     return zone ? build->created[hm_dns_zone_index(zone)].forward : NULL;
 }
 
+/* Returns the configured zone for a zone of the map; for a reverse zone, its forward zone. */
+static const struct hm_dns_forward_zone *owner_of(const struct hm_dns_build *build,
+                                                  const struct hm_dns_zone *zone)
+{
+    const struct hm_dns_zone_binding *created = &build->created[hm_dns_zone_index(zone)];
+    return created->forward ? created->forward : &build->forward[created->reverse->owner];
+}
+
 /* Returns true for a name at or below _tcp.ZONE or _udp.ZONE. */
 static bool is_srv_name(const struct hm_dns_forward_zone *forward, const struct hm_dns_name *name)
 {
@@ -53,15 +61,7 @@ const struct hm_dns_tag_filter *hm_dns_build_find_tag_filter(const struct hm_dns
 {
     static const struct hm_dns_tag_filter all;
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
-    struct hm_dns_zone_binding created =
-        zone ? build->created[hm_dns_zone_index(zone)] : (struct hm_dns_zone_binding){0};
-    if (created.forward) {
-        return &created.forward->config.tag_filter;
-    }
-    if (created.reverse) {
-        return &build->forward[created.reverse->owner].config.tag_filter;
-    }
-    return &all;
+    return zone ? &owner_of(build, zone)->config.tag_filter : &all;
 }
 
 /* Returns the label at index `skipped`, or an empty name if the label is invalid. */
@@ -354,14 +354,6 @@ static size_t drop_addresses(struct hm_dns_set *sets, size_t count)
 }
 
 /* --- Zone cuts --- */
-
-/* Returns the configured zone for a zone of the map; for a reverse zone, its forward zone. */
-static const struct hm_dns_forward_zone *owner_of(const struct hm_dns_build *build,
-                                                  const struct hm_dns_zone *zone)
-{
-    const struct hm_dns_zone_binding *created = &build->created[hm_dns_zone_index(zone)];
-    return created->forward ? created->forward : &build->forward[created->reverse->owner];
-}
 
 /* Finds the static records that the parent of `zone` has at `name`, which is at or below the
  * apex of `zone`. */
@@ -667,17 +659,12 @@ enum hm_dns_holder hm_dns_compose_name(struct hm_dns_build *build, const struct 
 
 /* --- PTR records ------------------------------------------------------------------------------ */
 
-static const struct hm_dns_reverse_zone *reverse_of(const struct hm_dns_build *build,
-                                                    const struct hm_dns_name *name)
-{
-    const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
-    return zone ? build->created[hm_dns_zone_index(zone)].reverse : NULL;
-}
-
 enum hm_dns_holder hm_dns_compose_reverse(struct hm_dns_build *build,
                                           const struct hm_dns_name *name)
 {
-    const struct hm_dns_reverse_zone *reverse = reverse_of(build, name);
+    const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
+    const struct hm_dns_reverse_zone *reverse =
+        zone ? build->created[hm_dns_zone_index(zone)].reverse : NULL;
     struct hm_dns_set sets[SETS_MAX] = {{0}};
     struct hm_addr addr;
     const struct hm_dns_forward_zone *forward = reverse ? &build->forward[reverse->owner] : NULL;

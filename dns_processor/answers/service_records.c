@@ -198,9 +198,6 @@ bool hm_dns_targets_srv_set(const struct hm_dns_targets *targets, const struct h
             }
         }
     }
-    if (set->count == 0) {
-        hm_dns_set_fini(set);
-    }
     return set->count > 0;
 }
 

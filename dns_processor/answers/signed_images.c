@@ -13,12 +13,6 @@ struct hm_dnssec_zone {
     struct hm_dns_image_changes changes; /* changes since `plain` */
 };
 
-static struct hm_dnssec_zone *find_zone(const struct hm_dnssec_zones *served,
-                                        const struct hm_dns_zone *zone)
-{
-    return HM_FIND(served->zones, served->count, one, one->zone == zone);
-}
-
 void hm_dnssec_zones_add(struct hm_dnssec_zones *served, const struct hm_dns_map *map,
                          struct hm_dns_zone *zone, const struct hm_dnssec_signer *signer)
 {
@@ -60,7 +54,7 @@ void hm_dnssec_zones_put(struct hm_dnssec_zones *served, const struct hm_dns_zon
                          const struct hm_dns_name *name, const struct hm_dns_set *sets,
                          size_t count)
 {
-    struct hm_dnssec_zone *to = served->count ? find_zone(served, zone) : NULL;
+    struct hm_dnssec_zone *to = HM_FIND(served->zones, served->count, one, one->zone == zone);
     bool is_absent = to && count == 0 && to->changes.count == 0 && to->plain &&
                      !hm_dns_image_find(to->plain, hm_dns_name_bytes(name));
     if (to && !is_absent) {
