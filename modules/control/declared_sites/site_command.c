@@ -155,21 +155,6 @@ static bool needs_confirmation(const struct hm_cli *cli, const struct hm_site_op
     return HM_FIND(plan->changes, plan->count, change, change->action == HM_SITE_DELETE);
 }
 
-/* Commits the plan, and warns of effects that depend on the configuration of nginx. Returns the
- * exit code. */
-static int commit_and_review(struct hm_cli *cli, struct hm_site_operation *operation)
-{
-    struct hm_client *client = &cli->invocation->client;
-    int code = run_until(cli, operation, HM_SITE_STEP_DONE);
-    if (code != EXIT_OK) {
-        return code;
-    }
-    if (json_integer_value(json_object_get(operation->result, "applied")) > 0) {
-        hm_review_print(client, "nginx", HM_HIDDEN_SITES_REQUEST, hm_bytes_of_text(""));
-    }
-    return EXIT_OK;
-}
-
 static int change_sites(struct hm_cli *cli, struct hm_site_operation *operation)
 {
     operation->is_dry_run = hm_cli_option(cli, KEY_DRY_RUN);
@@ -195,12 +180,17 @@ static int change_sites(struct hm_cli *cli, struct hm_site_operation *operation)
                              "including the sites of other files.")) {
         return EXIT_FAILED;
     }
-    if (operation->is_dry_run || operation->plan.count == 0) {
-        code = run_until(cli, operation, HM_SITE_STEP_DONE);
-    } else {
-        code = commit_and_review(cli, operation);
+    bool commits = !operation->is_dry_run && operation->plan.count > 0;
+    code = run_until(cli, operation, HM_SITE_STEP_DONE);
+    if (code != EXIT_OK) {
+        return code;
     }
-    return code == EXIT_OK ? report_change(cli, operation) : code;
+    if (commits && json_integer_value(json_object_get(operation->result, "applied")) > 0) {
+        /* Some effects depend on the configuration of nginx. */
+        hm_review_print(&cli->invocation->client, "nginx", HM_HIDDEN_SITES_REQUEST,
+                        hm_bytes_of_text(""));
+    }
+    return report_change(cli, operation);
 }
 
 static int run_apply(struct hm_cli *cli)
