@@ -232,11 +232,9 @@ static bool load_state(const struct hm_invocation *invocation)
 {
     struct events_command *own = invocation->own;
     const char *path = hm_invocation_option(invocation, 'F');
-    if (path && !hm_event_cursor_lock(path)) {
-        return false;
-    }
     struct hm_saved_alerts alerts = {0};
-    if (path && !hm_event_cursor_load(path, &own->cursor, &alerts)) {
+    if (path &&
+        (!hm_event_cursor_lock(path) || !hm_event_cursor_load(path, &own->cursor, &alerts))) {
         return false;
     }
     hm_recovery_watch_note_epoch(&own->recovery_watch, own->cursor.epoch);

@@ -328,15 +328,6 @@ static bool has_role(const struct hm_change_report *report, const char *role)
                    hm_name_is(&serving->role, role) && serving->total) != NULL;
 }
 
-/* Sends a query for a hint without printing errors. Returns false if the query fails. */
-static bool query_quietly(struct hm_invocation *invocation, const struct hm_message *query,
-                          enum hm_message_kind want, struct hm_message *reply)
-{
-    struct hm_client *client = &invocation->client;
-    return hm_control_request(&client->control, query, client->timeout_ms, want, &client->arena,
-                              reply) == HM_OK;
-}
-
 /* True if no other host announces the service. Another host may have given the service its virtual
  * host. */
 static bool is_alone(struct hm_invocation *invocation, const struct hm_name *service)
@@ -344,7 +335,7 @@ static bool is_alone(struct hm_invocation *invocation, const struct hm_name *ser
     struct hm_message reply;
     const struct hm_message query =
         HM_MSG(instances_page_query, .services = &(struct hm_label){*service}, .services_count = 1);
-    return query_quietly(invocation, &query, HM_MSG_instances_reply, &reply) &&
+    return hm_hint_query(&invocation->client, &query, HM_MSG_instances_reply, &reply) &&
            reply.instances_reply.instances_count == 1;
 }
 
@@ -355,7 +346,7 @@ static struct hm_bytes find_zone(struct hm_invocation *invocation)
     const struct hm_message query = HM_MSG(status_query);
     const struct hm_bytes prefix = hm_bytes_of_text("dns.zone.");
     struct hm_bytes zone = {0};
-    if (query_quietly(invocation, &query, HM_MSG_status_reply, &reply)) {
+    if (hm_hint_query(&invocation->client, &query, HM_MSG_status_reply, &reply)) {
         for (uint32_t i = 0; i < reply.status_reply.details_count && zone.size == 0; i++) {
             struct hm_bytes key = reply.status_reply.details[i].key;
             if (hm_bytes_has_prefix(key, prefix)) {
@@ -374,7 +365,7 @@ static bool is_declared_target(struct hm_invocation *invocation, const struct hm
     struct hm_label selected = {*service};
     const struct hm_message query = HM_MSG(instances_page_query, .services = &selected,
                                            .services_count = 1, .with_vhosts = true);
-    return query_quietly(invocation, &query, HM_MSG_instances_reply, &reply) &&
+    return hm_hint_query(&invocation->client, &query, HM_MSG_instances_reply, &reply) &&
            reply.instances_reply.instances_count > 0;
 }
 
@@ -434,7 +425,7 @@ static void note_split(struct hm_invocation *invocation, const struct hm_announc
         &announce->service, hm_min(invocation->client.timeout_ms / 2, HINT_MS), &arena);
     struct hm_message reply;
     struct hm_split split;
-    if (query_quietly(invocation, &query, HM_MSG_answer, &reply) &&
+    if (hm_hint_query(&invocation->client, &query, HM_MSG_answer, &reply) &&
         hm_split_read(reply.answer.data, &split, NULL) &&
         hm_split_excludes(&split, announce->tags, announce->tags_count)) {
         printf("  nginx sends no requests to this instance until `hivemind split %s` lists one of "
@@ -465,7 +456,8 @@ static void warn_mixed(struct hm_invocation *invocation, const struct hm_announc
                .services_count = 1);
     const struct hm_instance_view own = {.vhosts = announce->vhosts,
                                          .vhosts_count = announce->vhosts_count};
-    if (own.vhosts_count && query_quietly(invocation, &query, HM_MSG_instances_reply, &reply)) {
+    if (own.vhosts_count &&
+        hm_hint_query(&invocation->client, &query, HM_MSG_instances_reply, &reply)) {
         const struct hm_instance_view *other =
             HM_FIND(reply.instances_reply.instances, reply.instances_reply.instances_count, one,
                     !hm_addr_equal(&one->addr, addr) && has_other_sites(&own, one));
@@ -496,7 +488,8 @@ static bool report_name_conflicts(struct hm_invocation *invocation,
     }
     query = HM_MSG(role_call, .role = hm_name_of("dns"), .number = number,
                    .timeout_ms = invocation->client.timeout_ms / 2, .body = hm_buf_view(&names));
-    if (query_quietly(invocation, &query, HM_MSG_answer, &reply) && reply.answer.status == HM_OK) {
+    if (hm_hint_query(&invocation->client, &query, HM_MSG_answer, &reply) &&
+        reply.answer.status == HM_OK) {
         while (hm_text_line(&reply.answer.data, &line)) {
             hm_print_error("%.*s", HM_TEXT(line));
             has_printed = true;

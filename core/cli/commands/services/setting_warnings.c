@@ -12,8 +12,8 @@
 
 #define QUERY_MS 1000u
 
-static bool query_node(struct hm_client *client, const struct hm_message *query,
-                       enum hm_message_kind kind, struct hm_message *reply)
+bool hm_hint_query(struct hm_client *client, const struct hm_message *query,
+                   enum hm_message_kind kind, struct hm_message *reply)
 {
     return hm_control_request(&client->control, query, client->timeout_ms, kind, &client->arena,
                               reply) == HM_OK;
@@ -100,13 +100,13 @@ static bool warn_other_versions(struct hm_client *client, const struct hm_announ
         hm_split_query(&announce->service, hm_min(client->timeout_ms / 2, QUERY_MS), &arena);
     struct hm_message reply;
     struct hm_split split;
-    bool has_split = query_node(client, &query, HM_MSG_answer, &reply) &&
+    bool has_split = hm_hint_query(client, &query, HM_MSG_answer, &reply) &&
                      hm_split_read(reply.answer.data, &split, NULL) && split.count;
-    if (!has_split ||
-        !query_node(client,
-                    &HM_MSG(instances_page_query, .services = &(struct hm_label){announce->service},
-                            .services_count = 1),
-                    HM_MSG_instances_reply, &reply)) {
+    if (!has_split || !hm_hint_query(client,
+                                     &HM_MSG(instances_page_query,
+                                             .services = &(struct hm_label){announce->service},
+                                             .services_count = 1),
+                                     HM_MSG_instances_reply, &reply)) {
         return false;
     }
     char tag[HM_TAG_BYTES_MAX + 1];
@@ -122,7 +122,7 @@ static void warn_shared_port(struct hm_client *client, const struct hm_announce 
                              uint64_t index)
 {
     struct hm_message reply;
-    if (!query_node(client, &HM_MSG(own_instances_query), HM_MSG_instances_reply, &reply)) {
+    if (!hm_hint_query(client, &HM_MSG(own_instances_query), HM_MSG_instances_reply, &reply)) {
         return;
     }
     const struct hm_instance_view *other =
@@ -221,5 +221,5 @@ bool hm_sites_are_declared(struct hm_client *client, const struct hm_instance_vi
         HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SITE_REQUEST_CHECK_NAMES,
                .timeout_ms = hm_min(client->timeout_ms / 2, QUERY_MS), .body = hm_buf_view(&body));
     struct hm_message reply;
-    return query_node(client, &query, HM_MSG_answer, &reply) && reply.answer.status == HM_OK;
+    return hm_hint_query(client, &query, HM_MSG_answer, &reply) && reply.answer.status == HM_OK;
 }

@@ -24,3 +24,7 @@ bool hm_replacement_is_refused(struct hm_client *client, const struct hm_instanc
  * `announce` are all declared for the service. Returns false if no control node responds. */
 bool hm_sites_are_declared(struct hm_client *client, const struct hm_instance_view *before,
                            const struct hm_announce *announce);
+
+/* Sends a query for a hint without printing errors. Returns false if the query fails. */
+bool hm_hint_query(struct hm_client *client, const struct hm_message *query,
+                   enum hm_message_kind kind, struct hm_message *reply);
