@@ -54,7 +54,7 @@ static inline void give_restricted_credentials(struct hm_node_config *config, ui
         roles[terms.roles_count++].name = *role;
     }
     memcpy(seed, &unique, sizeof unique);
-    hm_token_issue_with_names(test_root(), &terms, hm_bytes_of_text(names), seed, token);
+    hm_token_issue(test_root(), &terms, hm_bytes_of_text(names), seed, token);
     config->token = token;
 }
 

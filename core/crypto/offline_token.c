@@ -44,9 +44,9 @@ static bool read_certificate(struct hm_bytes bytes, struct hm_arena *arena,
     return true;
 }
 
-void hm_token_issue_with_names(const struct hm_root_key *root, const struct hm_token_terms *terms,
-                               struct hm_bytes names, const uint8_t seed[HM_TOKEN_SEED_BYTES],
-                               struct hm_token *out)
+void hm_token_issue(const struct hm_root_key *root, const struct hm_token_terms *terms,
+                    struct hm_bytes names, const uint8_t seed[HM_TOKEN_SEED_BYTES],
+                    struct hm_token *out)
 {
     HM_LOCAL(hm_buf, bytes);
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
@@ -64,12 +64,6 @@ void hm_token_issue_with_names(const struct hm_root_key *root, const struct hm_t
     HM_ASSERT(bytes.size <= sizeof out->certificate);
     memcpy(out->certificate, bytes.data, bytes.size);
     out->certificate_size = bytes.size;
-}
-
-void hm_token_issue(const struct hm_root_key *root, const struct hm_token_terms *terms,
-                    const uint8_t seed[HM_TOKEN_SEED_BYTES], struct hm_token *out)
-{
-    hm_token_issue_with_names(root, terms, hm_bytes_of_text(HM_NAMES_ANY), seed, out);
 }
 
 bool hm_token_read_terms(struct hm_bytes certificate, struct hm_arena *arena,

@@ -11,13 +11,11 @@
 #define HM_TOKEN_ROLES_BYTES 256u
 
 /* Creates an offline token from a random `seed`. `terms->public_key` is ignored. The roles have at
- * most HM_TOKEN_ROLES_BYTES, as hm_token_roles_bytes() counts them (asserted). */
+ * most HM_TOKEN_ROLES_BYTES, as hm_token_roles_bytes() counts them (asserted). `names` is a valid
+ * name list (core/service/name_list.h) or HM_NAMES_ANY. */
 void hm_token_issue(const struct hm_root_key *root, const struct hm_token_terms *terms,
-                    const uint8_t seed[HM_TOKEN_SEED_BYTES], struct hm_token *out);
-/* Like hm_token_issue(), with a valid name list (core/service/name_list.h) or HM_NAMES_ANY. */
-void hm_token_issue_with_names(const struct hm_root_key *root, const struct hm_token_terms *terms,
-                               struct hm_bytes names, const uint8_t seed[HM_TOKEN_SEED_BYTES],
-                               struct hm_token *out);
+                    struct hm_bytes names, const uint8_t seed[HM_TOKEN_SEED_BYTES],
+                    struct hm_token *out);
 size_t hm_token_roles_bytes(const struct hm_token_terms *terms);
 static inline struct hm_bytes hm_token_certificate(const struct hm_token *token)
 {

@@ -340,8 +340,7 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
     if (service->name.size == 0) {
         service->name = instance->service->name;
     }
-    hm_route_draft_add_tagged(&service->draft, &endpoint, variant->tags,
-                              variant->config->tags_count);
+    hm_route_draft_add(&service->draft, &endpoint, variant->tags, variant->config->tags_count);
 }
 
 static void free_service(struct service *service)

@@ -97,9 +97,8 @@ struct hm_route_draft_endpoint {
     uint32_t tag_count;
 };
 
-void hm_route_draft_add_tagged(struct hm_route_draft *draft,
-                               const struct hm_table_endpoint *endpoint, const uint64_t *tags,
-                               uint32_t tag_count)
+void hm_route_draft_add(struct hm_route_draft *draft, const struct hm_table_endpoint *endpoint,
+                        const uint64_t *tags, uint32_t tag_count)
 {
     HM_ASSERT((unsigned)endpoint->state < HM_TABLE_STATES);
     if (hm_addr_is_none(&endpoint->addr) || endpoint->addr.port == 0) {
@@ -117,11 +116,6 @@ void hm_route_draft_add_tagged(struct hm_route_draft *draft,
                                                 : &draft->endpoints[found];
     *added = (struct hm_route_draft_endpoint){*endpoint, tags, tag_count};
     added->endpoint.weight = hm_max(1, hm_min(endpoint->weight, HM_TABLE_WEIGHT_MAX));
-}
-
-void hm_route_draft_add(struct hm_route_draft *draft, const struct hm_table_endpoint *endpoint)
-{
-    hm_route_draft_add_tagged(draft, endpoint, NULL, 0);
 }
 
 void hm_route_draft_fini(struct hm_route_draft *draft)

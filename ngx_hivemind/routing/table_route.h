@@ -92,13 +92,10 @@ struct hm_route_draft {
 };
 
 /* Adds an endpoint, or replaces the one with the same address. Clamps the weight to its range.
- * Ignores an address without family or port. */
-void hm_route_draft_add(struct hm_route_draft *draft, const struct hm_table_endpoint *endpoint);
-/* Like hm_route_draft_add, for an endpoint with tags. `tags` has their hm_pool_of_tag, and must
- * remain valid as long as the draft. */
-void hm_route_draft_add_tagged(struct hm_route_draft *draft,
-                               const struct hm_table_endpoint *endpoint, const uint64_t *tags,
-                               uint32_t tag_count);
+ * Ignores an address without family or port. `tags` has the hm_pool_of_tag of the endpoint's tags,
+ * and must remain valid as long as the draft. */
+void hm_route_draft_add(struct hm_route_draft *draft, const struct hm_table_endpoint *endpoint,
+                        const uint64_t *tags, uint32_t tag_count);
 /* Frees the draft and leaves it empty. */
 void hm_route_draft_fini(struct hm_route_draft *draft);
 

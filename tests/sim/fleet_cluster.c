@@ -208,10 +208,11 @@ static void prepare_roles(void)
                                          .start = start_host};
     struct hm_label role = {hm_name_of("host")};
     struct hm_token_terms terms = {.until_ms = INT64_MAX, .roles = &role, .roles_count = 1};
-    hm_token_issue(test_root(), &terms, (const uint8_t[HM_TOKEN_SEED_BYTES]){'f'}, &fleet.token);
+    hm_token_issue(test_root(), &terms, hm_bytes_of_text(HM_NAMES_ANY),
+                   (const uint8_t[HM_TOKEN_SEED_BYTES]){'f'}, &fleet.token);
     terms.until_ms = 1;
-    hm_token_issue(test_root(), &terms, (const uint8_t[HM_TOKEN_SEED_BYTES]){'e'},
-                   &fleet.expired_token);
+    hm_token_issue(test_root(), &terms, hm_bytes_of_text(HM_NAMES_ANY),
+                   (const uint8_t[HM_TOKEN_SEED_BYTES]){'e'}, &fleet.expired_token);
 }
 
 static void configure_node(struct crowd_node *node)

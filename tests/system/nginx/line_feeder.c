@@ -108,7 +108,7 @@ static enum hm_status add(struct client *client, char *line)
         }
     }
     client->names[slot] = service;
-    hm_route_draft_add(&client->services[slot], &endpoint);
+    hm_route_draft_add(&client->services[slot], &endpoint, NULL, 0);
     return HM_OK;
 }
 

@@ -60,7 +60,7 @@ static inline void offer(struct fixture *fixture, unsigned passing, unsigned sus
                      .port = 80},
             .weight = 1,
             .state = i < passing ? HM_TABLE_PASSING : HM_TABLE_SUSPECT};
-        hm_route_draft_add(&draft, &endpoint);
+        hm_route_draft_add(&draft, &endpoint, NULL, 0);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
 }

@@ -10,7 +10,7 @@ static inline void draft_endpoint(struct hm_route_draft *draft, const char *addr
     struct hm_table_endpoint endpoint = {
         .weight = weight, .state = state, .host = hm_name_of("host-1")};
     assert_true(hm_addr_parse(addr, 0, &endpoint.addr));
-    hm_route_draft_add(draft, &endpoint);
+    hm_route_draft_add(draft, &endpoint, NULL, 0);
 }
 
 /* Publishes the service with the draft's content, and clears the draft. */

@@ -121,12 +121,14 @@ static void offer_numbers(struct fixture *fixture, const uint32_t *numbers, size
     for (size_t i = 0; i < count; i++) {
         uint32_t n = numbers[i];
         hm_route_draft_add(
-            &draft, &(struct hm_table_endpoint){
-                        .addr = {.family = 4,
-                                 .ip = {10, (uint8_t)(n >> 16), (uint8_t)(n >> 8), (uint8_t)n},
-                                 .port = 80},
-                        .weight = 1,
-                        .state = HM_TABLE_PASSING});
+            &draft,
+            &(struct hm_table_endpoint){
+                .addr = {.family = 4,
+                         .ip = {10, (uint8_t)(n >> 16), (uint8_t)(n >> 8), (uint8_t)n},
+                         .port = 80},
+                .weight = 1,
+                .state = HM_TABLE_PASSING},
+            NULL, 0);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
 }
@@ -164,10 +166,12 @@ static void offer_alone(struct fixture *fixture, uint32_t number)
     char name[16];
     struct hm_route_draft draft = {0};
     snprintf(name, sizeof name, "s%u", number);
-    hm_route_draft_add(&draft, &(struct hm_table_endpoint){
-                                   .addr = {.family = 4,
-                                            .ip = {10, 1, (uint8_t)(number >> 8), (uint8_t)number},
-                                            .port = 80}});
+    hm_route_draft_add(
+        &draft,
+        &(struct hm_table_endpoint){.addr = {.family = 4,
+                                             .ip = {10, 1, (uint8_t)(number >> 8), (uint8_t)number},
+                                             .port = 80}},
+        NULL, 0);
     assert_int_equal(put_service(&fixture->writer, name, &draft), HM_OK);
     fixture->target.service = hm_name_of(name);
 }
@@ -322,7 +326,7 @@ static void offer_unseen(struct fixture *fixture, bool unseen)
     for (uint8_t i = 0; i < 2; i++) {
         struct hm_table_endpoint endpoint = {.addr = {.family = 4, .ip = {10, 0, 0, i}, .port = 80},
                                              .is_port_unseen = unseen && i == 0};
-        hm_route_draft_add(&draft, &endpoint);
+        hm_route_draft_add(&draft, &endpoint, NULL, 0);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
 }
@@ -513,7 +517,7 @@ static void offer_located_endpoints(struct fixture *fixture, struct hm_endpoint_
     struct hm_route_draft draft = {0};
     for (uint8_t i = 1; i <= 3; i++) {
         struct hm_table_endpoint endpoint = located(i);
-        hm_route_draft_add(&draft, &endpoint);
+        hm_route_draft_add(&draft, &endpoint, NULL, 0);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
     fixture->target.router = (struct hm_router){.dataset = "blog",
@@ -599,7 +603,7 @@ TEST(the_nearest_suspected_backend_is_preferred, set_up, tear_down)
     for (uint8_t i = 1; i <= 3; i++) {
         struct hm_table_endpoint endpoint = located(i);
         endpoint.state = HM_TABLE_SUSPECT;
-        hm_route_draft_add(&draft, &endpoint);
+        hm_route_draft_add(&draft, &endpoint, NULL, 0);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
     for (int i = 0; i < 20; i++) {

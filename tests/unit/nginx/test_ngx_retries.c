@@ -117,7 +117,7 @@ static void offer_states(struct fixture *fixture, struct hm_table_endpoint *endp
     struct hm_route_draft draft = {0};
     for (size_t i = 0; i < count; i++) {
         endpoints[i].addr = (struct hm_addr){.family = 4, .ip = {10, 0, 0, (uint8_t)i}, .port = 80};
-        hm_route_draft_add(&draft, &endpoints[i]);
+        hm_route_draft_add(&draft, &endpoints[i], NULL, 0);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
 }

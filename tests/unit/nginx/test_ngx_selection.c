@@ -83,7 +83,7 @@ static void publish(struct fixture *fixture)
 {
     struct hm_route_draft draft = {.shares = fixture->shares, .share_count = fixture->share_count};
     for (uint32_t i = 0; i < fixture->count; i++) {
-        hm_route_draft_add_tagged(&draft, &fixture->endpoints[i], &fixture->tags[i], 1);
+        hm_route_draft_add(&draft, &fixture->endpoints[i], &fixture->tags[i], 1);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
 }
@@ -409,7 +409,7 @@ TEST(a_service_cannot_mark_the_instances_of_another_service, set_up, tear_down)
     struct fixture *fixture = *test_state;
     struct hm_route_draft draft = {0};
     add_endpoints(fixture, 2, "v1");
-    hm_route_draft_add(&draft, &fixture->endpoints[0]);
+    hm_route_draft_add(&draft, &fixture->endpoints[0], NULL, 0);
     assert_int_equal(put_service(&fixture->writer, "shop", &draft), HM_OK);
     publish(fixture);
     fixture->target.service = hm_name_of("shop");

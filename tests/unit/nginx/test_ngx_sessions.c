@@ -30,7 +30,7 @@ static int set_up(void **state)
                                                    .state = HM_TABLE_DRAINING,
                                                    .failing = true,
                                                    .sites = {(const uint8_t *)&site, sizeof site}};
-    hm_route_draft_add(&draft, &fixture->endpoint);
+    hm_route_draft_add(&draft, &fixture->endpoint, NULL, 0);
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
     *state = fixture;
     return 0;
@@ -68,9 +68,10 @@ static bool stays(struct fixture *fixture, hm_ms now)
 static void offer_with_sibling(struct fixture *fixture)
 {
     struct hm_route_draft draft = {0};
-    hm_route_draft_add(&draft, &fixture->endpoint);
+    hm_route_draft_add(&draft, &fixture->endpoint, NULL, 0);
     hm_route_draft_add(&draft,
-                       &(struct hm_table_endpoint){.addr = {.family = 4, .ip = {11}, .port = 80}});
+                       &(struct hm_table_endpoint){.addr = {.family = 4, .ip = {11}, .port = 80}},
+                       NULL, 0);
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
 }
 
@@ -127,7 +128,7 @@ TEST(removed_endpoints_are_recognized, set_up, tear_down)
             .addr = {.family = 4, .ip = {10, 0, (uint8_t)(n >> 8), (uint8_t)n}, .port = 80},
             .state = (enum hm_table_state)(n % HM_TABLE_STATES),
             .removed = n % 10 == 1};
-        hm_route_draft_add(&draft, &endpoint);
+        hm_route_draft_add(&draft, &endpoint, NULL, 0);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
     for (unsigned n = 0; n < 700; n++) {

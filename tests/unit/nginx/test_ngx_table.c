@@ -61,7 +61,7 @@ static enum hm_status put_many(struct hm_writer *writer, const char *name, uint3
         struct hm_table_endpoint endpoint = {
             .addr = {.family = 4, .ip = {10, 0, (uint8_t)(i >> 8), (uint8_t)i}, .port = 80},
             .weight = weight};
-        hm_route_draft_add(&draft, &endpoint);
+        hm_route_draft_add(&draft, &endpoint, NULL, 0);
     }
     return put_service(writer, name, &draft);
 }
@@ -118,7 +118,7 @@ TEST(every_endpoint_of_a_large_service_is_found, set_up, tear_down)
         struct hm_addr addr = {.family = i % 2 ? 6 : 4, .port = (uint16_t)(1000 - i)};
         addr.ip[hm_random_below(&random, hm_addr_ip_bytes(&addr))] = (uint8_t)(1 + i % 5 * 60);
         endpoints[i] = (struct hm_table_endpoint){.addr = addr, .state = i % HM_TABLE_STATES};
-        hm_route_draft_add(&draft, &endpoints[i]);
+        hm_route_draft_add(&draft, &endpoints[i], NULL, 0);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
     assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "web", &route));
@@ -366,7 +366,7 @@ TEST(readers_survive_arbitrary_bytes, set_up, tear_down)
             .addr = {.family = 4, .ip = {10, 0, 0, i}, .port = 80},
             .required = i % 7 ? 0 : HM_SITE_DECLARED,
             .sites = {(const uint8_t *)&sites[i % 3 != 0], i % 5 ? sizeof *sites : 0}};
-        hm_route_draft_add_tagged(&draft, &endpoint, &tags[i % 2], 1);
+        hm_route_draft_add(&draft, &endpoint, &tags[i % 2], 1);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
     put_vhost(&fixture->writer, "shop.example", "web");

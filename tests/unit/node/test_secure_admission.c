@@ -45,7 +45,7 @@ static struct hm_token sign_token(const struct hm_root_key *root, struct hm_labe
     struct hm_token token;
     hm_token_issue(root,
                    &(struct hm_token_terms){.until_ms = INT64_MAX, .roles = role, .roles_count = 1},
-                   (uint8_t[HM_TOKEN_SEED_BYTES]){77}, &token);
+                   hm_bytes_of_text(HM_NAMES_ANY), (uint8_t[HM_TOKEN_SEED_BYTES]){77}, &token);
     return token;
 }
 

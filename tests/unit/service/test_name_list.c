@@ -105,7 +105,7 @@ TEST(test_the_root_key_signs_the_list_of_an_offline_token)
         assert_true(
             hm_name_set(&roles[terms.roles_count].name, longest, HM_TOKEN_ROLES_BYTES / 8 - 1));
     }
-    hm_token_issue_with_names(&root, &terms, hm_bytes_of_text(longest), seed, &token);
+    hm_token_issue(&root, &terms, hm_bytes_of_text(longest), seed, &token);
     hm_token_format(&token, text);
     assert_int_equal(hm_token_parse(hm_bytes_of_text(text), &token, &addresses, &error), HM_OK);
     hm_token_public(&token, public_key);
@@ -129,7 +129,7 @@ TEST(test_the_root_key_signs_the_list_of_an_offline_token)
     }
 
     /* A token without a list has only the form that a voter of release 1.0 can read. */
-    hm_token_issue(&root, &terms, seed, &token);
+    hm_token_issue(&root, &terms, hm_bytes_of_text(HM_NAMES_ANY), seed, &token);
     assert_int_equal(hm_message_decode_only(hm_token_certificate(&token), HM_MSG_token_certificate,
                                             &arena, &message),
                      HM_OK);

@@ -169,7 +169,7 @@ int hm_token_make_offline(const struct hm_root_key *root, const struct hm_token_
     terms.issued_ms = hm_wall_ms();
     terms.until_ms += terms.issued_ms;
     generate_seed(&random);
-    hm_token_issue_with_names(root, &terms, get_names(spec), random.seed, &token);
+    hm_token_issue(root, &terms, get_names(spec), random.seed, &token);
     *out = (struct hm_created_token){.id = get_token_id(&token)};
     hm_token_format(&token, out->text);
     hm_token_wipe(&random);
