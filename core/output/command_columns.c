@@ -217,13 +217,7 @@ static const struct hm_column control_reply[] = {
 static json_t *status_fields_json(const void *row, const void *)
 {
     const struct hm_status_reply *reply = row;
-    json_t *json = json_object();
-    HM_EACH(reply->details, reply->details_count, status_field) {
-        HM_LOCAL(hm_buf, key);
-        hm_buf_append(&key, status_field->key.data, status_field->key.size);
-        json_object_set_new(json, hm_buf_text(&key), hm_json_text(status_field->value));
-    }
-    return json;
+    return hm_json_pairs(reply->details, reply->details_count);
 }
 
 static const struct hm_column status_reply[] = {
@@ -442,10 +436,9 @@ void hm_show_print_instances(const struct hm_instances_reply *page, struct hm_js
 void hm_show_losses(const struct hm_name *service, const struct hm_losses *losses, json_t *array)
 {
     HM_EACH(losses->items, losses->count, loss) {
-        json_array_append_new(
-            array, json_pack("{s:o, s:o, s:s}", "service", hm_json_name(service), "site",
-                             loss->vhost.size ? hm_json_text(loss->vhost) : json_string(""),
-                             "cause", hm_cause_name(loss->cause)));
+        json_array_append_new(array, json_pack("{s:o, s:o, s:s}", "service", hm_json_name(service),
+                                               "site", hm_json_text(loss->vhost), "cause",
+                                               hm_cause_name(loss->cause)));
     }
 }
 

@@ -475,9 +475,6 @@ json_t *hm_show_event(const struct hm_event_hosts *hosts, const struct hm_event 
     }
     json_object_set_new(object, "summary", hm_json_text(hm_buf_view(&summary)));
     json_object_set_new(object, "text", hm_json_text(hm_buf_view(&text)));
-    json_t *details = make_details(hosts, body);
-    if (details) {
-        json_object_set_new(object, "details", details);
-    }
+    json_object_set_new(object, "details", make_details(hosts, body)); /* NULL sets nothing */
     return object;
 }

@@ -28,9 +28,8 @@ void hm_event_hosts_note(struct hm_event_hosts *hosts, const struct hm_id *id,
 void hm_event_hosts_note_members(struct hm_event_hosts *hosts,
                                  const struct hm_members_reply *members)
 {
-    for (uint32_t i = 0; i < members->members_count; i++) {
-        const struct hm_member *member = &members->members[i].member;
-        hm_event_hosts_note(hosts, &member->id, &member->name);
+    HM_EACH(members->members, members->members_count, view) {
+        hm_event_hosts_note(hosts, &view->member.id, &view->member.name);
     }
 }
 
@@ -188,8 +187,7 @@ void hm_event_hosts_learn(struct hm_event_hosts *hosts, const struct hm_message 
 bool hm_event_hosts_concerns(const struct hm_event_hosts *hosts, const char *service)
 {
     uint64_t wanted = hm_event_hosts_service(service);
-    return HM_FIND(hosts->concerned, hosts->concerned_count, one, *one == wanted || *one == 0) !=
-           NULL;
+    return HM_FIND(hosts->concerned, hosts->concerned_count, one, *one == wanted || *one == 0);
 }
 
 bool hm_event_hosts_wants(struct hm_event_hosts *hosts, const struct hm_event *event,

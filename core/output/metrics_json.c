@@ -13,15 +13,15 @@ static json_t *number_json(uint64_t value, uint8_t decimals)
     return decimals ? json_real(number) : hm_json_number(value);
 }
 
-static json_t *labels_json(const struct hm_metric_value *value)
+json_t *hm_json_pairs(const struct hm_pair *pairs, uint32_t count)
 {
-    json_t *labels = json_object();
-    HM_EACH(value->labels, value->labels_count, label) {
+    json_t *object = json_object();
+    HM_EACH(pairs, count, pair) {
         HM_LOCAL(hm_buf, key);
-        hm_buf_append(&key, label->key.data, label->key.size);
-        json_object_set_new(labels, hm_buf_text(&key), hm_json_text(label->value));
+        hm_buf_append(&key, pair->key.data, pair->key.size);
+        json_object_set_new(object, hm_buf_text(&key), hm_json_text(pair->value));
     }
-    return labels;
+    return object;
 }
 
 /* Buckets of a histogram, not cumulative. */
@@ -48,12 +48,12 @@ static json_t *values_json(const void *row, const void *)
     const struct hm_metric_family *family = row;
     json_t *values = json_array();
     HM_EACH(family->values, family->values_count, value) {
+        json_t *labels = hm_json_pairs(value->labels, value->labels_count);
         bool has_buckets = value->buckets_count;
-        json_array_append_new(values,
-                              json_pack("{s:o, s:o, s:o*}", "labels", labels_json(value),
-                                        has_buckets ? "sum" : "value",
-                                        number_json(value->value, family->decimals), "buckets",
-                                        has_buckets ? buckets_json(family, value) : NULL));
+        json_array_append_new(
+            values, json_pack("{s:o, s:o, s:o*}", "labels", labels, has_buckets ? "sum" : "value",
+                              number_json(value->value, family->decimals), "buckets",
+                              has_buckets ? buckets_json(family, value) : NULL));
     }
     return values;
 }
