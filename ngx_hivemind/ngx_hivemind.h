@@ -86,9 +86,7 @@ void ngx_hivemind_refuse(ngx_connection_t *connection);
 /* Adds the node's control socket to nginx's listening sockets. Creates it unless the previous cycle
  * has it, or this is a test of the configuration. */
 ngx_int_t ngx_hivemind_add_control(ngx_conf_t *cf, struct ngx_hivemind_conf *conf);
-/* Keep the new control socket when the cycle has started, or remove it when the cycle has
- * failed. */
-void ngx_hivemind_keep_control(struct ngx_hivemind_conf *conf);
+/* Removes the new control socket if the cycle has failed. */
 void ngx_hivemind_drop_control(struct ngx_hivemind_conf *conf);
 
 /* Adds a listening socket that only the node uses. */

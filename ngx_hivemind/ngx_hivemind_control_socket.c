@@ -11,11 +11,8 @@ static ngx_int_t set_default_path(ngx_conf_t *cf, struct ngx_hivemind_conf *conf
     HM_LOCAL(hm_buf, path);
     hm_control_path(conf->name.text, &path);
     conf->socket.len = path.size;
-    conf->socket.data = ngx_pnalloc(cf->pool, path.size + 1);
-    if (conf->socket.data) {
-        ngx_memcpy(conf->socket.data, path.data, path.size);
-        conf->socket.data[path.size] = 0;
-    }
+    ngx_str_t terminated = {path.size + 1, (u_char *)hm_buf_text(&path)};
+    conf->socket.data = ngx_pstrdup(cf->pool, &terminated);
     return conf->socket.data ? NGX_OK : NGX_ERROR;
 }
 
@@ -83,11 +80,6 @@ ngx_int_t ngx_hivemind_add_control(ngx_conf_t *cf, struct ngx_hivemind_conf *con
     conf->has_control = true;
     ls->fd = conf->new_control_fd; /* opened here, because nginx would make it world-accessible */
     return NGX_OK;
-}
-
-void ngx_hivemind_keep_control(struct ngx_hivemind_conf *conf)
-{
-    conf->new_control_fd = -1;
 }
 
 void ngx_hivemind_drop_control(struct ngx_hivemind_conf *conf)

@@ -190,7 +190,7 @@ static ngx_int_t init_module(ngx_cycle_t *cycle)
         ngx_log_error(NGX_LOG_NOTICE, cycle->log, 0, "hivemind: node %s, control socket \"%V\"",
                       conf->name.text, &conf->socket);
     }
-    ngx_hivemind_keep_control(conf);
+    conf->new_control_fd = -1; /* the cycle has started, so clean_up must keep the socket */
     return NGX_OK;
 }
 

@@ -220,47 +220,36 @@ static char *set_public_address(ngx_conf_t *cf, struct ngx_hivemind_conf *conf,
     return NGX_CONF_OK;
 }
 
-/* Creates the state directory with its parents. */
-static char *make_state(ngx_conf_t *cf, ngx_str_t *dir)
+/* Also creates the state directory with its parents. */
+static char *set_state(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t *arguments)
 {
     HM_LOCAL(hm_buf, path);
     HM_LOCAL(hm_buf, why);
-    hm_buf_append(&path, dir->data, dir->len);
-    enum hm_status status = hm_disk_make_directory(hm_buf_text(&path), &why);
-    if (status != HM_OK) {
-        ngx_conf_log_error(NGX_LOG_EMERG, cf, 0, "%*s", why.size, why.data);
-    }
-    return status == HM_OK ? NGX_CONF_OK : NGX_CONF_ERROR;
-}
-
-static char *add_state(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, const ngx_str_t *dir)
-{
-    conf->state = *dir;
+    conf->state = arguments[0];
     if (conf->state.len > 1 && conf->state.data[conf->state.len - 1] == '/') {
         conf->state.len--;
     }
     if (ngx_conf_full_name(cf->cycle, &conf->state, 0) != NGX_OK) {
         return NGX_CONF_ERROR;
     }
-    return ngx_process == NGX_PROCESS_SIGNALLER ? NGX_CONF_OK : make_state(cf, &conf->state);
-}
-
-static char *set_state(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t *arguments)
-{
-    return add_state(cf, conf, &arguments[0]);
+    hm_buf_append(&path, conf->state.data, conf->state.len);
+    if (ngx_process != NGX_PROCESS_SIGNALLER &&
+        hm_disk_make_directory(hm_buf_text(&path), &why) != HM_OK) {
+        ngx_conf_log_error(NGX_LOG_EMERG, cf, 0, "%*s", why.size, why.data);
+        return NGX_CONF_ERROR;
+    }
+    return NGX_CONF_OK;
 }
 
 static char *set_name(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t *arguments)
 {
-    struct hm_name name;
-    if (!hm_name_set(&name, (char *)arguments[0].data, arguments[0].len) ||
-        !hm_name_is_label(&name)) {
+    if (!hm_name_set(&conf->name, (char *)arguments[0].data, arguments[0].len) ||
+        !hm_name_is_label(&conf->name)) {
         return refuse_argument(
             cf,
             "\"name\" expects up to 63 letters, digits and hyphens, with no hyphen at either end",
             &arguments[0]);
     }
-    conf->name = name;
     return NGX_CONF_OK;
 }
 
@@ -337,9 +326,6 @@ ngx_listening_t *ngx_hivemind_listening(ngx_conf_t *cf, struct sockaddr *name, s
         ls->log = cf->cycle->new_log;
         ls->log.data = &ls->addr_text;
         ls->log.handler = ngx_accept_log_error;
-        ls->backlog = NGX_LISTEN_BACKLOG;
-        ls->rcvbuf = -1;
-        ls->sndbuf = -1;
 #if (NGX_HAVE_INET6)
         ls->ipv6only = 0;
 #endif
@@ -378,7 +364,7 @@ static char *set_defaults(ngx_conf_t *cf, struct ngx_hivemind_conf *conf)
         conf->listen = every_address(HM_NGINX_PORT);
     }
     ngx_str_t dir = ngx_string(STATE_DEFAULT);
-    return conf->state.data ? NGX_CONF_OK : add_state(cf, conf, &dir);
+    return conf->state.data ? NGX_CONF_OK : set_state(cf, conf, &dir);
 }
 
 /* Sets `out` to the path of a file in the state directory. */
@@ -416,11 +402,8 @@ char *ngx_hivemind_block(ngx_conf_t *cf, ngx_command_t *command, void *data)
             "\"hivemind\" needs a \"key_file\", such as \"key_file /etc/hivemind/cluster.key;\"");
         return NGX_CONF_ERROR;
     }
-    result = set_defaults(cf, conf);
-    if (result != NGX_CONF_OK) {
-        return result;
-    }
-    if (set_path(cf, conf, "table", &conf->table_path) != NGX_OK ||
+    if (set_defaults(cf, conf) != NGX_CONF_OK ||
+        set_path(cf, conf, "table", &conf->table_path) != NGX_OK ||
         set_path(cf, conf, "certificates", &conf->certificates_path) != NGX_OK ||
         set_path(cf, conf, "node", &conf->data_path) != NGX_OK) {
         return NGX_CONF_ERROR;
