@@ -228,7 +228,7 @@ static bool collect_changes(void)
 
 /* Writes changes to the files, which the next start reads. After a failure only the files are
  * outdated. */
-static void write_files(void)
+static void write_files(void *)
 {
     hm_ms now = uv_now(&node.loop);
     if (node.writes) {
@@ -255,13 +255,8 @@ static void on_changed(void *context)
     if (!node.writes && node.file_status != HM_OK) {
         hm_route_keys_fini(&node.writer.changes); /* the retry writes the whole table */
     } else {
-        write_files();
+        write_files(NULL);
     }
-}
-
-static void on_file_retry(void *user)
-{
-    write_files();
 }
 
 /* ---- startup ---- */
@@ -493,8 +488,7 @@ static void on_start(void *user)
     }
     if (status != HM_OK) {
         hm_buf_append_text(&why, "cannot write the routing table");
-    }
-    if (status == HM_OK) {
+    } else {
         status = acquire_data_directory(conf, &lock, &why);
     }
     if (status == HM_OK) {
@@ -540,7 +534,7 @@ void ngx_hivemind_run(struct ngx_hivemind_conf *conf)
     }
     ngx_hivemind_watchdog_attach(&node.loop);
     node.channel = hm_watch_open(&node.loop, ngx_channel, HM_WATCH_READ, on_command, NULL);
-    node.file_retry = hm_timer_open(&node.loop, on_file_retry, NULL);
+    node.file_retry = hm_timer_open(&node.loop, write_files, NULL);
     node.start = hm_timer_open(&node.loop, on_start, conf);
     hm_timer_set(node.start, 0);
     sigemptyset(&none);

@@ -267,8 +267,7 @@ bool hm_certificate_find(const struct hm_table *table, enum hm_route_kind kind,
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
         bool found = hm_table_find_domain(&reading, kind, site, &route);
         struct hm_bytes own = found ? hm_route_text(&route) : (struct hm_bytes){0};
-        hm_buf_clear(text);
-        hm_buf_append(text, own.data, own.size);
+        hm_buf_set(text, own);
         if (hm_table_end(&reading)) {
             return found;
         }

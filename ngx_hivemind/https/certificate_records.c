@@ -424,7 +424,6 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     struct hm_buf *reply_text = &https->reply_text;
     struct hm_certificate_details details;
     struct hm_certificate_names names = {0};
-    char until[HM_TIME_TEXT_BYTES];
     if (!https->secret.is_ready || !hm_https_open(https, sealed, &text)) {
         hm_buf_append_text(reply_text, HM_HTTPS_NOT_READABLE);
     } else if (hm_certificate_read(hm_buf_view(&text), &certificate, reply_text) == HM_OK &&
@@ -442,12 +441,12 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
         hm_buf_append_text(reply_text, "the certificate has no DNS names in subjectAltName");
     } else if (names.count && details.until_ms <= hm_wall_ms()) {
         hm_buf_printf(reply_text, "the certificate for %s expired on %.10s", names.names[0],
-                      hm_time_format(details.until_ms, until));
+                      HM_TIME_TEXT(details.until_ms));
     } else if (names.count && !ordered && details.from_ms > hm_wall_ms() + CLOCKS_APART_MS) {
         hm_buf_printf(reply_text,
                       "the certificate for %s is not valid before %s. Add it after that time, or "
                       "correct this machine's clock",
-                      names.names[0], hm_time_format(details.from_ms, until));
+                      names.names[0], HM_TIME_TEXT(details.from_ms));
     } else if (names.count * sealed.size > CHANGE_BYTES_MAX) {
         hm_buf_append_text(reply_text,
                            "the certificate is too large to store for so many names. Use a "
@@ -471,7 +470,7 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
         hm_buf_printf(&next, "%llu", (unsigned long long)renewal_check_at);
     }
     hm_buf_printf(reply_text, "added a certificate valid until %.10s",
-                  hm_time_format(details.until_ms, until));
+                  HM_TIME_TEXT(details.until_ms));
     size_t size_without_warnings = reply_text->size;
     warn_of_earlier_expiry(https, &names, details.until_ms, reply_text);
     if (names.left_out) {

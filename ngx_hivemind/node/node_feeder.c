@@ -287,38 +287,27 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
         hm_module_reply(ctx, request->token, &reply);
         return;
     }
+    HM_LOCAL(hm_buf, body);
     if (request->number == HM_HIDDEN_SITES_REQUEST) {
-        HM_LOCAL(hm_buf, warnings);
         if (request->body.size == 0) {
-            hm_hidden_sites_append(hm_module_records(ctx), only->hiding_servers, &warnings);
+            hm_hidden_sites_append(hm_module_records(ctx), only->hiding_servers, &body);
         }
-        hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&warnings)});
-        return;
-    }
-    if (request->number == HM_NGINX_REQUEST_DIFFERENCES) {
-        HM_LOCAL(hm_buf, json);
-        hm_local_config_compare(ctx, &json);
-        hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&json)});
-        return;
-    }
-    if (request->number == HM_NGINX_REQUEST_SITE_RULES) {
+        hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
+    } else if (request->number == HM_NGINX_REQUEST_DIFFERENCES) {
+        hm_local_config_compare(ctx, &body);
+        hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
+    } else if (request->number == HM_NGINX_REQUEST_SITE_RULES) {
         reply_site_list(ctx, request->token);
-        return;
-    }
-    if (request->number == HM_NGINX_REQUEST_SPLIT) {
+    } else if (request->number == HM_NGINX_REQUEST_SPLIT) {
         confirm_split(ctx, request);
-        return;
-    }
-    if (request->number == HM_NGINX_REQUEST_POSITION) {
+    } else if (request->number == HM_NGINX_REQUEST_POSITION) {
         confirm_position(ctx, request);
-        return;
-    }
-    if (request->number == HM_NGINX_REQUEST_TRAFFIC) {
+    } else if (request->number == HM_NGINX_REQUEST_TRAFFIC) {
         hm_traffic_report_reply(ctx, request, only->ready ? only->counts : NULL,
                                 uv_now(only->loop));
-        return;
+    } else {
+        hm_https_on_request(&only->https, request);
     }
-    hm_https_on_request(&only->https, request);
 }
 
 static void on_written(struct hm_module_ctx *, uint64_t write, const struct hm_reply *answer)
@@ -330,7 +319,7 @@ static void on_written(struct hm_module_ctx *, uint64_t write, const struct hm_r
  * the datasets that it hosts. */
 static void publish_delays(const struct hm_reply *reply)
 {
-    json_t *all = json_loadb((const char *)reply->body.data, reply->body.size, 0, NULL);
+    json_auto_t *all = json_loadb((const char *)reply->body.data, reply->body.size, 0, NULL);
     json_t *dataset, *replicas, *replica;
     json_int_t delay_ms;
     const char *name, *host;
@@ -347,7 +336,6 @@ static void publish_delays(const struct hm_reply *reply)
             }
         }
     }
-    json_decref(all);
 }
 
 static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct hm_reply *reply)
@@ -495,8 +483,7 @@ static void on_log(void *context, enum hm_log_level level, struct hm_bytes text)
     struct hm_feeder *feeder = context;
     hm_buf_set(&feeder->line, text);
     hm_utf8_make_plain(feeder->line.data, feeder->line.size);
-    hm_put_u8(&feeder->line, 0);
-    feeder->sink.log(feeder->sink.context, level, (const char *)feeder->line.data);
+    feeder->sink.log(feeder->sink.context, level, hm_buf_text(&feeder->line));
 }
 
 /* Logs as an error why the node is not ready. nginx hides lower levels by default, and the node

@@ -343,13 +343,6 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
     hm_route_draft_add(&service->draft, &endpoint, variant->tags, variant->config->tags_count);
 }
 
-static void free_service(struct service *service)
-{
-    hm_route_draft_fini(&service->draft);
-    hm_rules_draft_fini(&service->rules);
-    hm_arena_fini(&service->arena);
-}
-
 /* ---- the route of a service ---- */
 
 static void add_declared_allowlists(struct service *service, const struct hm_name *name)
@@ -482,27 +475,6 @@ static void make_site(const struct batch *batch, struct hm_bytes name, struct hm
     hm_route_put_vhost(out, name, service, rules.traits, hm_buf_view(&text));
 }
 
-/* Makes requests wait if a site moves to a service that has no endpoint yet. The site's route is
- * written first, and the grant can also arrive before the instance. */
-static void wait_for_new_service(const struct hm_table *table, const struct hm_route *before,
-                                 const struct hm_route *after, struct hm_failure_cache *known,
-                                 hm_ms now)
-{
-    struct hm_name old = hm_route_service(before), successor = hm_route_service(after);
-    struct hm_table_reader reading;
-    struct hm_route_key key;
-    struct hm_route route;
-    bool has_moved = !hm_name_equal(&old, &successor) && successor.size;
-    if (!has_moved || !hm_table_begin(table, &reading) ||
-        !hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&successor))) {
-        return;
-    }
-    bool has_endpoint = hm_table_find(&reading, &key, &route) && route.counts[HM_TABLE_PASSING];
-    if (!has_endpoint) {
-        hm_balance_note_outage(known, key.hash, now);
-    }
-}
-
 /* ---- publishing ---- */
 
 /* Returns the current route of a key, or a zeroed route. */
@@ -513,6 +485,21 @@ static struct hm_route find_route(const struct hm_table *table, const struct hm_
     return hm_table_begin(table, &reading) && hm_table_find(&reading, key, &route)
                ? route
                : (struct hm_route){0};
+}
+
+/* Makes requests wait if a site moves to a service that has no endpoint yet. The site's route is
+ * written first, and the grant can also arrive before the instance. */
+static void wait_for_new_service(const struct hm_table *table, const struct hm_route *before,
+                                 const struct hm_route *after, struct hm_failure_cache *known,
+                                 hm_ms now)
+{
+    struct hm_name old = hm_route_service(before), successor = hm_route_service(after);
+    struct hm_route_key key;
+    bool has_moved = !hm_name_equal(&old, &successor) && successor.size;
+    if (has_moved && hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&successor)) &&
+        find_route(table, &key).counts[HM_TABLE_PASSING] == 0) {
+        hm_balance_note_outage(known, key.hash, now);
+    }
 }
 
 /* Replaces the route `before` with `route`, or removes it if `route` is empty. */
@@ -565,7 +552,9 @@ static void publish_service(struct batch *batch, const struct hm_route_key *key)
     struct hm_route before = find_route(batch->writer->table, key);
     publish_route(batch, key, &before, hm_buf_view(&route));
     record_refusal(batch->builder, key, &service.refused_host);
-    free_service(&service);
+    hm_route_draft_fini(&service.draft);
+    hm_rules_draft_fini(&service.rules);
+    hm_arena_fini(&service.arena);
 }
 
 /* Publishes outdated services up to the limit of work, and leaves the others in `outdated`. */
