@@ -85,6 +85,7 @@ class Proxy(Nginx):
         self.name = name
         self.clients = Clients(self.http)
         self.counts = collections.Counter()  # the requests since the last start, by (counter, service)
+        self.unreachable_services = set()  # those with an instance that counts as healthy, but refuses connections
         self.use_keys(nodes.dir)
         write_token(self.dir / "nginx.token", nodes.root, "--roles", "nginx", "--ephemeral")
         self.values.update(name=name, workers=workers, address=NGINX_ADDRESSES[name], join=" ".join(join))
@@ -103,8 +104,10 @@ class Proxy(Nginx):
         is_error = response.has_failed_login or response.status >= 500 and not request.preview
         self.counts["requests", service] += is_proxied or is_error
         self.counts["errors", service] += is_error
-        # A broken page that nginx has tried is unserved only if the last attempt found no working instance.
-        self.counts["broken" if is_proxied and request.path == BROKEN_PAGE else "unserved", service] += is_error
+        # A broken page that nginx has tried is unserved only if the last attempt found no working instance. A healthy instance
+        # that refuses connections causes unserved requests only at first (alerts.md).
+        is_undecided = is_proxied and request.path == BROKEN_PAGE or service in self.unreachable_services
+        self.counts["undecided" if is_undecided else "unserved", service] += is_error
         return response
 
     def wait_until_synchronized(self):

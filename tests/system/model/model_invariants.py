@@ -345,9 +345,9 @@ def check_counters(run):
         _, text = proxy.get("/status", Accept="text/plain")
         counts = {(counter, service): count for counter in ("requests", "errors", "unserved")
                   for service, count in read_metric(text, f"hivemind_nginx_service_{counter}_total", "service").items()}
-        for counter, service in counts.keys() | {key for key in proxy.counts if key[0] != "broken"}:
+        for counter, service in counts.keys() | {key for key in proxy.counts if key[0] != "undecided"}:
             least = proxy.counts[counter, service]
-            most = least + proxy.counts["broken", service] * (counter == "unserved")
+            most = least + proxy.counts["undecided", service] * (counter == "unserved")
             count = counts.get((counter, service), 0)
             ensure(least <= count <= most, f"nginx {proxy.name}: {counter} of {service}: got {count}, expected {least} to {most}")
 

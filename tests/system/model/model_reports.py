@@ -76,6 +76,12 @@ def is_served(state, instance):
         pool.best_rank() == "last_resort" and instance in pool.ranked("last_resort") for pool in pools)
 
 
+def unreachable_services(state):
+    """Returns the services with an instance that refuses connections, although no health check notices that."""
+    return {instance.service for instance in state.instances()
+            if state.condition(instance) in WORKING and state.applications[instance.endpoint] == "stopped"}
+
+
 def down_services(state):
     return {service for service in SERVICES if cause_of(state, service) not in ("none", "no_instance")} | state.committed.absent_services()
 

@@ -14,7 +14,7 @@ from model_balancing import Pool, is_split_accepted
 from model_cluster import LiveCluster
 from model_names import CLIENTS, DOMAINS, INTRUDER, PANEL, ROUTED_PATHS, SHOP, UPLOAD_BYTES
 from model_refusals import permitted_refusals
-from model_reports import critical_problems, losses
+from model_reports import critical_problems, losses, unreachable_services
 from model_routing import Request, Router
 from model_rules import get_option
 from model_state import State
@@ -171,6 +171,8 @@ class Run:
         self.pools.clear()
         self.past_problems |= critical_problems(state)
         self.failed_attempts.clear()
+        for proxy in self.cluster.proxies:
+            proxy.unreachable_services = unreachable_services(state)
 
     def note_denials(self):
         self.denials.update({request: (invariants.is_denial(response), self.router)
