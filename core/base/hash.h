@@ -3,7 +3,6 @@
 #pragma once
 
 #include "core/base/bytes.h"
-#include "core/base/ids.h"
 
 #include <hivemind/keyed_hash.h>
 

@@ -2,7 +2,6 @@
  * index stores no keys, so the caller compares them. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

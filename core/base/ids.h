@@ -6,8 +6,6 @@
 
 #include <hivemind/base.h>
 
-#include <string.h>
-
 int hm_id_compare(const struct hm_id *a, const struct hm_id *b);
 /* Parses the output of hm_id_format. Returns false, and leaves `out` unchanged, if `text` is
  * invalid. */

@@ -3,7 +3,6 @@
 
 #include "core/base/bytes.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Sorts like hm_bytes_sort and removes duplicates. Returns the new count. */

@@ -1,8 +1,6 @@
 /* A list of configuration errors with their source positions. */
 #pragma once
 
-#include "core/base/bytes.h"
-
 #include <hivemind/base.h>
 #include <hivemind/conf.h>
 

@@ -1,7 +1,6 @@
 /* Parses YAML files into one tree, checks it with a schema, and collects all errors. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/base/status.h"
 #include "core/conf/tree.h"
 

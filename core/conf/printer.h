@@ -1,7 +1,6 @@
 /* Generates reference documentation from a schema, and compares two configurations. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/conf/tree.h"
 
 /* Appends a section of the manual in Markdown: the heading `title`, a table of keys, and the same

@@ -1,7 +1,6 @@
 /* Converts between text and the values of configuration keys. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/conf/tree.h"
 
 #include <hivemind/base.h>

@@ -3,7 +3,6 @@
  * parser. For this folder only. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/conf/error_list.h"
 #include "core/conf/parser.h"
 #include "core/conf/yaml_anchors.h"

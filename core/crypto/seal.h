@@ -3,8 +3,6 @@
  * provides salts and random bytes. */
 #pragma once
 
-#include "core/base/bytes.h"
-#include "core/base/ids.h"
 #include "core/base/status.h"
 #include "core/wire/message.h"
 

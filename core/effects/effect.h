@@ -2,8 +2,6 @@
  * the order in which they must be executed. */
 #pragma once
 
-#include "core/base/bytes.h"
-#include "core/base/ids.h"
 #include "core/wire/message.h"
 
 /* Identifies a remote node. If only the id is known, `addr` is unset and the node looks it up. */

@@ -2,8 +2,6 @@
  * when. No I/O: the caller provides the time and the received payloads. */
 #pragma once
 
-#include "core/base/bytes.h"
-#include "core/base/ids.h"
 #include "core/crypto/node_key.h"
 
 #define LITE_TARGETS_MAX     16

@@ -1,7 +1,6 @@
 /* A minimal HTTP client for probing servers. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/base/ids.h"
 
 struct hm_http_reply {

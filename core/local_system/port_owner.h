@@ -2,7 +2,6 @@
  * unit. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/io/os/port_lookup.h"
 
 #define HM_PORT_OWNERS_MAX 32

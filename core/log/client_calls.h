@@ -13,7 +13,6 @@
  * 4. Otherwise, the owner ends the call with hm_calls_remove or hm_calls_take. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/effects/effect.h"
 #include "core/log/client_sessions.h"
 

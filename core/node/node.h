@@ -5,8 +5,6 @@
  * writes and syncs. No function blocks or calls back into the adapter. */
 #pragma once
 
-#include "core/base/bytes.h"
-#include "core/base/ids.h"
 #include "core/crypto/offline_token.h"
 #include "core/effects/disk.h"
 #include "core/state/scopes.h"

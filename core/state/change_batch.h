@@ -2,7 +2,6 @@
 #pragma once
 
 #include "core/base/hash_index.h"
-#include "core/state/records.h"
 #include "core/state/state.h"
 
 /* A zeroed struct is an empty batch. Only the first change of a record counts. */

@@ -3,7 +3,6 @@
 #pragma once
 
 #include "core/base/bytes.h"
-#include "core/base/ids.h"
 #include "core/base/random.h"
 #include "core/wire/feature.h"
 #include "core/wire/limits.h"

@@ -4,7 +4,6 @@
  * - virtual host and service, so that a service change need not scan all virtual hosts. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/base/hash_index.h"
 #include "core/base/ids.h"
 

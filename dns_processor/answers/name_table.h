@@ -3,7 +3,6 @@
  * online. All other functions are for the single writer. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "dns_processor/wire/name.h"
 
 struct hm_dns_node;

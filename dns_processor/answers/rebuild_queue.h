@@ -5,7 +5,6 @@
  * each item only once. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/base/hash_index.h"
 
 #include <hivemind/base.h>

@@ -2,7 +2,6 @@
  * the tags, so that a public zone does not reveal internal names. */
 #pragma once
 
-#include "core/base/ids.h"
 #include "core/conf/tree.h"
 
 /* Name of the committed option (zone_options.h). Its value has a line "tag WORD" for each tag,

@@ -2,11 +2,9 @@
  * collect the results. */
 #pragma once
 
-#include "core/base/ids.h"
 #include "dns_processor/answers/answer_map.h"
 #include "dns_processor/answers/tag_filter.h"
 #include "dns_processor/records/static_records.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 /* One address of one instance of a service. */
 struct hm_dns_instance {

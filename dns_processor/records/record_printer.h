@@ -1,7 +1,6 @@
 /* Formats names and record data as in zone files (RFC 1035, section 5). ldns formats the fields. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "dns_processor/wire/name.h"
 
 /* Formats a name with its final dot: "mx1.corp.internal.". */

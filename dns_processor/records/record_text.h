@@ -1,7 +1,6 @@
 /* Parses record types and data that come from users or zone files, and explains errors. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/base/status.h"
 #include "dns_processor/wire/name.h"
 

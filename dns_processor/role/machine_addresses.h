@@ -1,7 +1,6 @@
 /* The addresses of this machine. */
 #pragma once
 
-#include "core/base/ids.h"
 #include "core/io/os/address_cache.h"
 
 /* Lists the addresses of this machine's interfaces that are up, sorted, IPv4 first, each once, with

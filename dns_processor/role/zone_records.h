@@ -2,7 +2,6 @@
  * "ZONE TAIL" in lower case, except in scope dns.zones, where the key is just the zone name. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include <hivemind/base.h>
 #include <hivemind/module.h>
 

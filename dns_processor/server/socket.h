@@ -1,7 +1,6 @@
 /* Opens the sockets of the DNS server, and explains errors. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/base/ids.h"
 
 /* The address need not be assigned to the machine yet. With port 0, the first socket gets a free

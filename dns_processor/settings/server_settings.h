@@ -1,7 +1,6 @@
 /* The section `dns` of a node's configuration: its schema, and the settings as a struct. */
 #pragma once
 
-#include "core/conf/tree.h"
 #include "dns_processor/settings/zone_settings.h"
 
 extern const struct hm_conf_schema hm_dns_schema;

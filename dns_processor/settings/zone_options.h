@@ -4,7 +4,6 @@
  * ignores unknown options, and keeps the previous value if it cannot parse a new one. */
 #pragma once
 
-#include "core/conf/tree.h"
 #include "dns_processor/answers/zone_builder.h"
 
 struct hm_dns_option {

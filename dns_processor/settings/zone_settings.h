@@ -2,7 +2,6 @@
  * key is the zone's name. Equal settings have equal bytes. */
 #pragma once
 
-#include "core/conf/tree.h"
 #include "dns_processor/answers/zone_builder.h"
 
 #define HM_DNS_SCOPE_ZONES "dns.zones"

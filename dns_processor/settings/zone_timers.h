@@ -2,7 +2,6 @@
  * the SOA record). */
 #pragma once
 
-#include "core/conf/tree.h"
 #include "dns_processor/answers/zone_builder.h"
 
 #define HM_DNS_TTL_MAX 604800u /* maximum TTL in seconds: one week */

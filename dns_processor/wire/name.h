@@ -1,7 +1,6 @@
 /* Domain names in lower-case wire form, converted from and to text. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/base/ids.h"
 #include "core/base/status.h"
 

@@ -1,7 +1,6 @@
 /* Parses the JSON bodies of PUT /v1/agent/service/register and /v1/agent/check/register. */
 #pragma once
 
-#include "core/wire/message.h"
 #include "modules/consul/catalog.h"
 #include "modules/consul/consul.h"
 #include <hivemind/base.h>

@@ -3,7 +3,6 @@
 
 #include "core/cli/framework/cli.h"
 #include "modules/containers/messages.def"
-#include <hivemind/json.h>
 
 /* Maximum labels per container; the last entry reports that there are too many. */
 #define HM_LABELS_MAX 9u

@@ -3,7 +3,6 @@
 #pragma once
 
 #include "core/service/traffic_split.h"
-#include "core/wire/setting_review.h"
 
 #include <hivemind/module.h>
 

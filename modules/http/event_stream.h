@@ -7,7 +7,6 @@
  * thread unless noted otherwise. */
 #pragma once
 
-#include "core/base/ids.h"
 #include "core/output/event_hosts.h"
 #include "modules/http/server.h"
 

@@ -1,7 +1,6 @@
 /* HTTP API permissions, granted by the tokens in a token file. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/conf/error_list.h"
 
 #include <hivemind/http.h>

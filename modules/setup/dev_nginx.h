@@ -1,7 +1,6 @@
 /* The nginx that `hivemind dev` starts, if nginx and hivemind's module for it are installed. */
 #pragma once
 
-#include "core/base/ids.h"
 #include "core/local_system/program.h"
 
 #include <limits.h>

@@ -2,7 +2,6 @@
 #pragma once
 
 #include "modules/store/sqlite_file.h"
-#include "modules/store/version_vector.h"
 
 /* Appends the response to a read: {"key", "row", "version"} for a single row, otherwise {"rows":
  * [..], "version"}, with "more": true if it is truncated. In a change feed, a deleted row is

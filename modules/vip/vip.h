@@ -7,7 +7,6 @@
 #include <hivemind/system.h>
 
 #include <net/if.h>
-#include <stdio.h>
 
 #define HM_VIP_ENDPOINTS_MAX 16u
 

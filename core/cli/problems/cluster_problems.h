@@ -4,7 +4,6 @@
 #pragma once
 
 #include "core/cli/problems/cluster_survey.h"
-#include "core/output/problem_list.h"
 
 /* Returns the problems that a complete survey shows at `now_ms` (Unix milliseconds), as a JSON
  * array that the caller owns. Critical problems are first. Each problem is an object with these

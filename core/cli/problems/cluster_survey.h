@@ -11,8 +11,6 @@
 #include "core/cli/problems/token_lifetimes.h"
 #include "core/state/scopes.h"
 
-#include <jansson.h>
-
 enum hm_survey_step {
     HM_SURVEY_STATUS,
     HM_SURVEY_CONTROL,

@@ -2,7 +2,6 @@
  * inputs. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/io/os/interface_addresses.h"
 
 /* The reason for selecting an address, in increasing order of preference. */

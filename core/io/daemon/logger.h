@@ -2,8 +2,6 @@
  * a count. */
 #pragma once
 
-#include "core/base/bytes.h"
-#include "core/base/ids.h"
 #include "core/node/node.h"
 
 struct hm_log {

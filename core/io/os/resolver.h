@@ -1,7 +1,6 @@
 /* Resolves the names in `join` without blocking. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/base/ids.h"
 
 #include <uv.h>

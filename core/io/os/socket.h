@@ -2,7 +2,6 @@
  * port. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/base/ids.h"
 #include "core/base/socket_address.h"
 

@@ -3,7 +3,6 @@
  * unit). */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct hm_socket_handover;

@@ -6,8 +6,6 @@
  * are invoked from the loop or from hm_transport_flush, never from within a send. */
 #pragma once
 
-#include "core/base/bytes.h"
-#include "core/base/ids.h"
 #include "core/crypto/signed_stream.h"
 #include "core/io/os/socket.h"
 #include "core/wire/message.h"

@@ -2,7 +2,6 @@
  * and this header declares the functions of all these files. */
 #pragma once
 
-#include "core/base/hash_index.h"
 #include "core/node/runtime/node_struct.h"
 
 /* ---- clone_detection.c ---- */

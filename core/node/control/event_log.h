@@ -2,7 +2,6 @@
  * it. */
 #pragma once
 
-#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/runtime/node_struct.h"
 
 /* Opens all logs from the journal and snapshots in `files`. On failure, appends a message to

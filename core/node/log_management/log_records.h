@@ -3,7 +3,6 @@
 
 #include "core/state/records.h"
 #include "core/state/scopes.h"
-#include "core/wire/message.h"
 
 #include <hivemind/base.h>
 

@@ -2,7 +2,6 @@
  * its handler uses to respond immediately or later. */
 #pragma once
 
-#include "core/base/hash_index.h"
 #include "core/effects/effect.h"
 #include "core/node/node.h"
 #include "core/node/runtime/module_internal.h"

@@ -4,8 +4,6 @@
 
 #include "core/node/node.h"
 
-#include <hivemind/module.h>
-
 struct hm_sender;
 
 struct hm_request {

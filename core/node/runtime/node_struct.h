@@ -2,7 +2,6 @@
  * this header. */
 #pragma once
 
-#include "core/base/memory.h"
 #include "core/gossip/gossip_feed.h"
 #include "core/gossip/partial_view.h"
 #include "core/gossip/swim.h"
@@ -12,16 +11,13 @@
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/io_queue.h"
-#include "core/node/runtime/module_internal.h"
 #include "core/node/runtime/provenance.h"
-#include "core/node/runtime/sender.h"
 #include "core/node/runtime/subsystem.h"
 #include "core/private_api/host_calls.h"
 #include "core/push/lite_leases.h"
 #include "core/push/push_replication.h"
 #include "core/push/reconciliation.h"
 #include "core/state/feature_gate.h"
-#include "core/state/state.h"
 
 /* Feed numbers, as used on the wire. */
 #define HM_FEED_MEMBERS 0u

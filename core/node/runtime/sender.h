@@ -3,7 +3,6 @@
 #pragma once
 
 #include "core/effects/effect.h"
-#include "core/wire/message.h"
 
 enum hm_sender_class {
     /* An authenticated key that is not a member, at a control node that knows all members. */

@@ -5,7 +5,6 @@
  * valid while the node is a consumer with role dns; after that the other nodes remove it. */
 #pragma once
 
-#include "core/base/memory.h"
 #include "dns_processor/role/zone_records.h"
 
 #define HM_DNS_SCOPE_NAMED "dns.zones_named"

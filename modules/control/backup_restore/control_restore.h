@@ -3,7 +3,6 @@
 #pragma once
 
 #include "core/cli/framework/cli.h"
-#include "core/conf/value.h"
 #include "core/node/log_management/backup_check.h"
 
 #define HM_RESTORE_REPLACE_HELP                                                             \

@@ -4,7 +4,6 @@
 
 #include "dns_processor/wire/tsig.h"
 #include "modules/dns/secondary/primaries.h"
-#include <hivemind/module.h>
 
 enum hm_dns_refresh_result {
     HM_DNS_REFRESH_FAILED, /* no primary succeeded; `why` has the errors */

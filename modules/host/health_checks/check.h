@@ -1,7 +1,6 @@
 /* Health checks of services: their settings, when to run them, and what their results mean. */
 #pragma once
 
-#include "core/base/memory.h"
 #include "core/conf/tree.h"
 #include "core/wire/message.h"
 

@@ -1,7 +1,6 @@
 /* A minimal DNS client for probing servers. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/base/ids.h"
 
 enum {

@@ -1,7 +1,6 @@
 /* Detects this machine's DNS resolver, and generates its configuration for forwarding a zone. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/base/ids.h"
 
 #define HM_RESOLV_CONF          "/etc/resolv.conf"

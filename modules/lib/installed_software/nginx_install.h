@@ -2,7 +2,6 @@
  * the configuration files, so nothing depends on the distribution. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/local_system/program.h"
 
 #define HM_NGINX_VERSION_BYTES 32

@@ -2,7 +2,6 @@
  * existing site still reaches the same server. */
 #pragma once
 
-#include "core/base/ids.h"
 #include "modules/lib/installed_software/nginx_install.h"
 
 struct hm_setup_listeners {

@@ -2,8 +2,6 @@
  * queries about the machine's present setup. */
 #pragma once
 
-#include "core/base/bytes.h"
-#include "core/base/ids.h"
 #include "core/cli/framework/installation.h"
 #include "core/crypto/root_key.h"
 

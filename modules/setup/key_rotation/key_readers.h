@@ -2,7 +2,6 @@
  * keys. */
 #pragma once
 
-#include "core/base/bytes.h"
 #include "core/wire/message.h"
 
 #include <limits.h>

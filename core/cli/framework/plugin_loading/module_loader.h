@@ -1,7 +1,6 @@
 /* Finds and loads modules, which are shared objects. */
 #pragma once
 
-#include "core/base/memory.h"
 #include "core/conf/plugin_keys.h"
 #include "core/node/node.h"
 
