@@ -134,11 +134,15 @@ class HivemindStack(Stack):
         return [HIVEMIND, *arguments, "--socket", self.memory / f"host{machine}.sock"]
 
     def start_agent(self, machine):
-        check = TUNED_CHECK if self.is_tuned else "{http: /health}"
-        service = f"{{name: web, port: {BACKEND_PORT}, vhosts: [{SITE}], sticky: {json.dumps(self.is_sticky)}, check: {check}}}"
+        """Only the configuration file can tune a check. The default setup has the defaults of `hivemind announce`."""
+        service = f"{{name: web, port: {BACKEND_PORT}, vhosts: [{SITE}], sticky: {json.dumps(self.is_sticky)}, check: {TUNED_CHECK}}}"
+        services = f"services: [{service}]\n" if self.is_tuned else ""
         self.hosts[machine] = self.spawn_on(machine, "host", *self.node_command(
-            f"host{machine}", self.address(machine), "host", f"token_file: {self.memory}/host.token\nservices: [{service}]\n"))
+            f"host{machine}", self.address(machine), "host", f"token_file: {self.memory}/host.token\n{services}"))
         until("the host is ready", lambda: subprocess.run(self.command(machine, "status"), capture_output=True, check=False).returncode == 0, 60)
+        if not self.is_tuned:
+            sticky = ["--sticky"] if self.is_sticky else []
+            self.change(machine, "announce", "web", BACKEND_PORT, "--vhost", SITE, "--check", "/health", "--wait-healthy", *sticky)
 
     def change(self, machine, *arguments):
         run(*self.net.namespaces[machine].inside, *self.command(machine, *arguments))
