@@ -304,6 +304,22 @@ def test_an_outage_keeps_its_alert_through_a_short_recovery_and_a_withdrawal():
 
 
 @pytest.mark.full
+def test_a_host_that_fails_again_soon_after_its_return_sends_a_second_alert():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        host = observer.add("h1", "host", "services: [{name: shop, port: 1}]\n")
+        with watch_problems(observer.node) as expect:
+            host.kill()
+            expect("+service_down:shop")
+            host.start()
+            until("h1 is ready", host.is_healthy)
+            run_ok(host, "announce", "timer", "10", "--ttl", "10s")
+            until("the host has run for ten seconds", lambda: not host.json("services", "timer"))
+            host.kill()
+            expect("-service_down:shop", "+service_down:shop")
+
+
+@pytest.mark.full
 def test_a_lost_quorum_alerts_although_the_log_never_reaches_the_saved_index():
     with Cluster() as cluster:
         observer = Observer(cluster)

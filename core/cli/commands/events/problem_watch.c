@@ -11,10 +11,11 @@
 #include <time.h>
 
 /* How long a change must last. Elections, restarts, stalls and first health checks need the longer
- * delay of a start. The delay of an end outlasts the short runs of a crash loop. */
+ * delay of a start. The longer delay of an end outlasts the short runs of a crash loop. */
 #define START_MS      5000u
 #define SLOW_START_MS 15000u
-#define END_MS        15000u
+#define END_MS        5000u
+#define SLOW_END_MS   15000u
 
 /* The pause between surveys is a multiple of this process's CPU time for a survey, so that a large
  * catalog costs no more than a small catalog. Unlike the duration, the CPU time excludes timeouts.
@@ -67,6 +68,13 @@ static hm_ms choose_start_delay(const json_t *problem)
     return is_in_catalog && !is_transient ? START_MS : SLOW_START_MS;
 }
 
+/* A host that has returned is in no crash loop, so its next failure is a new outage. */
+static hm_ms choose_end_delay(const json_t *problem)
+{
+    const char *cause = hm_json_text_at(problem, "cause");
+    return strcmp(cause, hm_cause_name(HM_CAUSE_HOST_FAILED)) == 0 ? END_MS : SLOW_END_MS;
+}
+
 static bool may_start(const struct hm_problem_watch *watch, const json_t *problem)
 {
     bool is_of_node =
@@ -88,11 +96,11 @@ static void update_levels(struct hm_problem_watch *watch, json_t *listed, hm_ms 
 }
 
 /* Notes that this survey shows the end of a problem. Returns true if the end has lasted. */
-static bool confirm_end(const struct survey_round *round, const char *id)
+static bool confirm_end(const struct survey_round *round, const char *id, const json_t *problem)
 {
     const json_t *earlier = json_object_get(round->ending, id);
     hm_ms since = earlier ? (hm_ms)json_integer_value(earlier) : round->started_at;
-    if (earlier && round->watch->surveyed_at >= since + END_MS) {
+    if (earlier && round->watch->surveyed_at >= since + choose_end_delay(problem)) {
         return true;
     }
     json_object_set_new(round->watch->ending, id, json_integer((json_int_t)since));
@@ -125,7 +133,8 @@ static void report_ends(const struct survey_round *round, const struct hm_cluste
     const char *id;
     json_t *problem;
     json_object_foreach(reported, id, problem) {
-        if (hm_problem_has_ended(problem, survey, listed, reported) && confirm_end(round, id)) {
+        if (hm_problem_has_ended(problem, survey, listed, reported) &&
+            confirm_end(round, id, problem)) {
             json_object_del(round->watch->reported, id);
             round->report(round->context, problem, false);
         }
