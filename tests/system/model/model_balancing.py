@@ -104,7 +104,7 @@ class Pool:
         if instance in others and self.rank(instance) != "last_resort":
             return [instance], may_fail
         is_regular = self.has_share(instance) and not instance.backup
-        if self.state.passes_check(instance) and is_regular and self.state.condition(instance) != "suspect":
+        if self.state.passes_check(instance) and is_regular and self.state.hosts[instance.host] != "paused":
             return [instance], False
         if others and self.rank(others[0]) == "primary":
             return others, may_fail
