@@ -70,6 +70,14 @@ static void describe_no_instance(const struct hm_site_effect *effect, struct hm_
 
 /* ---- clients ---- */
 
+/* The paths of an effect lead to different pages only if a route diverts one of the paths. */
+static void put_spelling(const struct hm_site_effect *effect, struct hm_buf *out)
+{
+    if (!hm_site_paths_share_page(&effect->after.path, &effect->other.path)) {
+        hm_buf_append_text(out, ", because other spellings of a prefix pass its route");
+    }
+}
+
 static void describe_opening(const struct hm_site_effect *effect, struct hm_buf *out)
 {
     const struct hm_site_location *other = &effect->other;
@@ -84,6 +92,7 @@ static void describe_opening(const struct hm_site_effect *effect, struct hm_buf 
     }
     hm_buf_append_text(out, " admits more clients to the pages of ");
     put_path(other, out);
+    put_spelling(effect, out);
 }
 
 /* Adds the login of the opened page to `options`, if the page has one. */
@@ -143,6 +152,7 @@ static void describe_bypass(const struct hm_site_effect *effect, struct hm_buf *
     put_path(&effect->other, out);
     hm_buf_append_text(out, " reaches the same pages as ");
     put_path(&effect->after, out);
+    put_spelling(effect, out);
     hm_buf_append_text(out, ". Restrict both, or give them separate instances");
 }
 

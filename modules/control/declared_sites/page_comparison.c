@@ -126,6 +126,7 @@ static struct hm_site_location find_witness(const struct pages *pages, enum hm_c
                                             unsigned restrictions)
 {
     HM_LOCAL(hm_buf, path);
+    HM_LOCAL(hm_buf, spelling);
     /* A path without the login excuses no further path without that login. */
     const bool may_excuse = side == HM_BEFORE && restrictions != HM_RESTRICTION_LOGIN;
     HM_LOCAL(hm_buf, uncovered);
@@ -133,10 +134,17 @@ static struct hm_site_location find_witness(const struct pages *pages, enum hm_c
     struct hm_site_location witness = {0};
     const struct hm_compared_name *name;
     for (size_t names = 0; (name = next_name(pages, side, &names));) {
-        for (size_t paths = 0; hm_site_next_path_to(&name->rules[side]->site, &pages->service->name,
-                                                    subject->path.backend_path, &paths, &path);) {
-            const struct hm_site_location other =
-                hm_compared_sites_locate(pages->sites, name, side, hm_buf_view(&path));
+        for (size_t paths = 0;
+             hm_site_next_path_to(&name->rules[side]->site, &pages->service->name,
+                                  subject->path.backend_path, &paths, &path, &spelling);) {
+            /* A diverted path can bypass a restriction, but neither restricts nor publishes a page.
+             */
+            if (side == HM_BEFORE && spelling.size > path.size) {
+                continue;
+            }
+            struct hm_site_location other =
+                hm_compared_sites_locate(pages->sites, name, side, hm_buf_view(&spelling));
+            other.path.path = hm_buf_view(&path);
             enum verdict verdict = judge_path(pages, side, subject, &other, restrictions);
             if (may_excuse && !other.path.is_redirected) {
                 hm_audience_cover(&other.path.audience, &subject->path.audience, &uncovered);
@@ -343,6 +351,7 @@ static bool check_pages(struct pages *pages, const struct hm_compared_name *subj
                         const struct hm_text_map *backend_paths, const struct hm_text_map *checked)
 {
     HM_LOCAL(hm_buf, path);
+    HM_LOCAL(hm_buf, spelling);
     bool may_open = false;
     const struct hm_site_declaration *site = &subject->rules[HM_AFTER]->site;
     HM_EACH(backend_paths->entries, backend_paths->count, page) {
@@ -353,14 +362,17 @@ static bool check_pages(struct pages *pages, const struct hm_compared_name *subj
         if (checked && hm_text_map_find(checked, page->key)) {
             continue;
         }
-        for (size_t cursor = 0;
-             hm_site_next_path_to(site, &pages->service->name, page->key, &cursor, &path);) {
-            const struct path_change change = compare_path(pages, subject, hm_buf_view(&path));
+        for (size_t cursor = 0; hm_site_next_path_to(site, &pages->service->name, page->key,
+                                                     &cursor, &path, &spelling);) {
+            struct path_change change = compare_path(pages, subject, hm_buf_view(&spelling));
+            /* The file states its access for the path, and the other names offer the page. */
+            change.after.path.path = hm_buf_view(&path);
+            change.after.path.backend_path = page->key;
             if (may_open_page(pages, &change)) {
                 may_open = true;
                 check_opening(pages, &change);
             }
-            if (!checked && may_restrict_page(pages, &change)) {
+            if (!checked && spelling.size == path.size && may_restrict_page(pages, &change)) {
                 check_bypass(pages, &change);
             }
         }

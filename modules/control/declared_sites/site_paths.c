@@ -1,6 +1,7 @@
 #include "modules/control/declared_sites/site_paths.h"
 
 #include "core/conf/networks.h"
+#include "core/service/site_settings.h"
 #include "modules/lib/sites/site_file.h"
 
 /* ---- audiences ---- */
@@ -183,15 +184,38 @@ bool hm_site_next_path(const struct hm_site_declaration *site, size_t *cursor, s
     return false;
 }
 
+/* Spells `path` so that no longer route takes it from `route`, which may be NULL. Returns false if
+ * `route` does not match the path. */
+static bool spell_for_route(const struct hm_site_declaration *site,
+                            const struct hm_declared_route *route, struct hm_bytes path,
+                            struct hm_buf *spelling)
+{
+    if (route && !hm_path_has_prefix(path, route->prefix)) {
+        return false;
+    }
+    /* An empty path parameter defeats the routes at and below the segment that follows `route`. */
+    size_t end = route ? route->prefix.size : 0;
+    hm_buf_set(spelling, path);
+    if (hm_site_find_route(site, path) != route) {
+        do {
+            end++;
+        } while (end < path.size && path.data[end] != '/');
+        spelling->size = end;
+        hm_buf_printf(spelling, ";%.*s", (int)(path.size - end), path.data + end);
+    }
+    return true;
+}
+
 bool hm_site_next_path_to(const struct hm_site_declaration *site, const struct hm_name *service,
-                          struct hm_bytes backend_path, size_t *cursor, struct hm_buf *path)
+                          struct hm_bytes backend_path, size_t *cursor, struct hm_buf *path,
+                          struct hm_buf *spelling)
 {
     while (*cursor <= site->routes_count) {
         const struct hm_declared_route *route = *cursor ? &site->routes[*cursor - 1] : NULL;
         (*cursor)++;
         if (hm_name_equal(hm_site_service_of(site, route), service)) {
             write_path(route, backend_path, path);
-            if (hm_site_find_route(site, hm_buf_view(path)) == route) {
+            if (spell_for_route(site, route, hm_buf_view(path), spelling)) {
                 return true;
             }
         }

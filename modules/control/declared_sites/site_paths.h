@@ -53,9 +53,12 @@ bool hm_site_path_is_boundary(const struct hm_site_declaration *site,
  * aliases below routes with `strip`. Start with `*cursor` 0. Replaces the content of `path`, or
  * returns false at the end. A path can occur more than once. */
 bool hm_site_next_path(const struct hm_site_declaration *site, size_t *cursor, struct hm_buf *path);
-/* Iterates likewise over all paths that lead to `backend_path` of `service`. */
+/* Iterates likewise over all paths that lead to `backend_path` of `service`. `spelling` receives
+ * the request that reaches the backend. It is longer than `path` if a longer route diverts the
+ * path: routes match literally, so that a spelling such as "/admin;" passes the route "/admin". */
 bool hm_site_next_path_to(const struct hm_site_declaration *site, const struct hm_name *service,
-                          struct hm_bytes backend_path, size_t *cursor, struct hm_buf *path);
+                          struct hm_bytes backend_path, size_t *cursor, struct hm_buf *path,
+                          struct hm_buf *spelling);
 
 /* Returns the route with exactly this prefix, or NULL. */
 const struct hm_declared_route *hm_site_route_at(const struct hm_site_declaration *site,

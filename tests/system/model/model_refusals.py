@@ -4,8 +4,8 @@ import typing
 
 from model_balancing import Pool
 from model_names import DOMAINS, GUEST, INTERNET, LOGIN_SERVICE, OFFICE, domain_of, matching_sites
-from model_routing import (Router, backend_path, find_entry, find_option, find_redirect, find_route, find_service, guarding_routes, has_prefix,
-                           is_on_allowlists, needed_logins, route_allowlists)
+from model_routing import (Router, backend_path, canonical_spelling, find_entry, find_option, find_redirect, find_route, find_service,
+                           guarding_routes, has_prefix, is_on_allowlists, needed_logins, route_allowlists)
 from model_rules import NOBODY, Registration, get_option, login_of
 
 # Any two different allowlists of the test differ in one of these addresses.
@@ -91,6 +91,23 @@ def is_announcement_refused(before, after, instance):
     return is_replacement and any(site in after.committed.declared for site, _ in emptied_entries(before, after, needs_login_service=False))
 
 
+def find_way(state, site, path):
+    rules = state.committed.rules_of(site)
+    service = find_service(rules, path)
+    instances = state.instances(service) or [Registration("", service, 0)]  # a future instance
+    logins = needed_logins(rules, path)
+    allowlists = [rules.allowlist, *route_allowlists(rules, path), *[NOBODY] * (len(logins) > 1)]
+    return Way(service, canonical_spelling(backend_path(find_route(rules.routes, path), path)),
+               frozenset(instance.key for instance in instances if state.committed.serves(instance, site)),
+               frozenset(address for address in ADDRESSES if is_on_allowlists(address, allowlists)),
+               frozenset(logins), bool(find_redirect(rules, path)))
+
+
+def list_spellings(path):
+    """Returns the path with a parameter after each directory in turn. Such a spelling passes the routes of that directory."""
+    return [f"{path[:at]};x{path[at:]}" for at in range(1, len(path)) if path[at] == "/"]
+
+
 def list_ways(state):
     """Returns {(domain, path): Way} for all pages and their aliases."""
     router, ways = Router(state), {}
@@ -100,15 +117,7 @@ def list_ways(state):
             continue
         rules = state.committed.rules_of(site)
         aliases = {route.prefix + page for route in rules.routes if route.strip for page in PAGES}
-        for path in {*PAGES, *aliases}:
-            service = find_service(rules, path)
-            instances = state.instances(service) or [Registration("", service, 0)]  # a future instance
-            logins = needed_logins(rules, path)
-            allowlists = [rules.allowlist, *route_allowlists(rules, path), *[NOBODY] * (len(logins) > 1)]
-            ways[domain, path] = Way(service, backend_path(find_route(rules.routes, path), path),
-                                     frozenset(instance.key for instance in instances if state.committed.serves(instance, site)),
-                                     frozenset(address for address in ADDRESSES if is_on_allowlists(address, allowlists)),
-                                     frozenset(logins), bool(find_redirect(rules, path)))
+        ways.update({(domain, path): find_way(state, site, path) for path in {*PAGES, *aliases}})
     return ways
 
 
@@ -192,6 +201,19 @@ class Comparison:
         rules = self.before.committed.rules_of(Router(self.before).site_of(domain))
         return not rules.allowlist
 
+    def list_diverted_openings(self):
+        """Returns (domain, path, Way) for each spelling that passes a route, and so newly reaches a restricted page."""
+        openings = []
+        for (domain, path), literal in self.new_ways.items():
+            old_site, site = (Router(state).site_of(domain) for state in (self.before, self.after))
+            for spelling in list_spellings(path):
+                way = find_way(self.after, site, spelling)
+                old_way = (domain, PAGES[0]) in self.old_ways and find_way(self.before, old_site, spelling)
+                is_restricted_page = any(old.has_same_page(way) and not old.includes(way) for old in self.old_ways.values())
+                if is_restricted_page and not way.has_same_page(literal) and not (way.continues(old_way) and old_way.includes(way)):
+                    openings.append((domain, path, way))
+        return openings
+
     def is_harmless(self, domain, path, way):
         """The way opens no restricted page, or the file has changed the `allow` or the `login` of a way that stays."""
         old_way = self.old_ways.get((domain, path))
@@ -215,4 +237,7 @@ def permitted_refusals(before, after, name, declaration):
     ways = [(*entry, way) for entry, way in comparison.new_ways.items()]
     if any(comparison.is_side_effect(*way) or comparison.evades_login(*way) for way in ways):
         return {True}
-    return {False} if all(comparison.is_harmless(*way) for way in ways) else {False, True}
+    diverted = comparison.list_diverted_openings()
+    if any((domain, path) not in comparison.old_ways and comparison.is_side_effect(domain, path, way) for domain, path, way in diverted):
+        return {True}
+    return {False} if not diverted and all(comparison.is_harmless(*way) for way in ways) else {False, True}

@@ -203,6 +203,39 @@ TEST(a_second_site_must_state_the_restricted_prefix, set_up, tear_down)
     ASSERT_CHANGE(SITE("c", "shop", "any", ""), "");
 }
 
+/* `/ADMIN` passes the route `/admin`, and reaches the site's own service. */
+TEST(a_route_to_another_service_hides_no_restricted_page, set_up, tear_down)
+{
+#define DIVERTING(name, prefix, more) \
+    SITE(name, "shop", "any", "routes: [{prefix: " prefix ", service: blog" more "}]")
+    add_instance("shop", "", "");
+    add_instance("blog", "", "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /v1/admin, allow: private}]"), "");
+    ASSERT_CHANGE(DIVERTING("a", "/v1/admin", ""), "side_effect a/v1/admin");
+    assert_message("other spellings of a prefix pass its route");
+    ASSERT_CHANGE(DIVERTING("b", "/v1", ""), "side_effect b/v1/admin");
+    ASSERT_CHANGE(DIVERTING("c", "/v1/admin", ", allow: any"), "opened c/v1/admin");
+    ASSERT_CHANGE(DIVERTING("c", "/v1/admin", ", allow: any, timeout: 9s"), "");
+}
+
+TEST(a_route_with_the_same_allowlist_protects_the_page_that_it_hides, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("blog", "", "");
+    ASSERT_CHANGE(GUARDED_SHOP, "");
+    ASSERT_CHANGE(DIVERTING("a", "/admin", ", allow: private"), "");
+    ASSERT_CHANGE(DIVERTING("shop", "/admin", ", allow: private"), "");
+}
+
+TEST(a_diverted_path_to_a_newly_restricted_page_warns, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("blog", "", "");
+    ASSERT_CHANGE(DIVERTING("store", "/admin", "") SHOP_WITH(""), "");
+    ASSERT_CHANGE(GUARDED_SHOP, "bypassed shop/admin");
+    assert_message("store.example/admin (allow any) reaches the same pages");
+}
+
 TEST(each_new_site_of_a_template_has_its_own_finding, set_up, tear_down)
 {
 #define GUARDED "routes: [" ADMIN_ROUTE "]"
