@@ -385,15 +385,16 @@ static bool may_lower_serials(const struct hm_dns *dns, const struct hm_change_n
 
 static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
-    bool is_key = note->kind == HM_CHANGE_RECORD && hm_name_is(&note->scope, HM_DNS_SCOPE_KEYS);
+    bool may_change_keys = hm_dns_change_in_scope(note, HM_DNS_SCOPE_KEYS) ||
+                           hm_dns_change_in_scope(note, HM_DNS_SCOPE_OPTIONS);
     bool has_lower_serials = may_lower_serials(dns, note);
-    if (!is_key && !has_lower_serials) {
+    if (!may_change_keys && !has_lower_serials) {
         return;
     }
     HM_EACH(dns->notify_sender->targets, dns->notify_sender->count, target) {
         if (has_lower_serials) {
             (*target)->has_reported_serial = false;
-        } else if ((*target)->problem == no_key) { /* the missing key may have arrived */
+        } else if ((*target)->problem == no_key) { /* the key may be present, or not needed */
             (*target)->tries = 0;
             (*target)->at = hm_module_now(dns->ctx);
         }
@@ -454,9 +455,10 @@ static void report_transfers(struct hm_dns *dns, json_t *states)
         }
         json_t *entry = hm_dns_transfer_to(states, hm_dns_transfers_zone(dns, &target->apex),
                                            &target->apex, &target->to);
-        if (target->problem == no_key) {
-            const char *key =
-                HM_DNS_NAME_TEXT(key_of(target, hm_dns_transfers_secondaries(dns, &target->apex)));
+        const struct hm_dns_name *name =
+            key_of(target, hm_dns_transfers_secondaries(dns, &target->apex));
+        if (target->problem == no_key && name) { /* the settings may have changed since */
+            const char *key = HM_DNS_NAME_TEXT(name);
             hm_dns_transfer_log(entry, "state", "not notified");
             hm_dns_transfer_log(entry, "problem",
                                 "TSIG key %s not found: run `hivemind dns key add %s`", key, key);

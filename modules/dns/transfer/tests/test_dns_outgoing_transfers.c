@@ -93,6 +93,25 @@ TEST(test_a_reverse_zone_uses_the_secondaries_of_its_owner)
     stop(&running);
 }
 
+TEST(test_a_missing_key_is_reported_until_the_settings_omit_the_key)
+{
+    struct running running = {0};
+    start_zone(&running, ", transfer: {to: ['fd00::9'], tsig: lost}");
+    for (int second = 0; second < 100; second++) {
+        running.ctx.now += 1000;
+        hm_module.tick(&running.ctx, running.ctx.now);
+        wait_until(&running, hm_dns_committed_is_current);
+    }
+    expect_fact(&running, "TSIG key lost not found");
+    reload(&running, "zones: [{name: corp.internal, nameservers: {ns1: [10.0.0.1]}, "
+                     "transfer: {to: ['fd00::9']}}]\n");
+    commit(&running);
+    settle(&running);
+    expect_fact(&running, "dns.transfer.corp.internal");
+    assert_null(strstr(hm_buf_text(&running.ctx.details), "TSIG key"));
+    stop(&running);
+}
+
 /* Each change restarts the NOTIFY attempts, but a secondary that never responds must still be
  * reported. The secondary's address is unroutable. */
 TEST(test_an_unresponsive_secondary_of_a_busy_zone_is_reported)
