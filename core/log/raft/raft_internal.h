@@ -14,7 +14,6 @@ struct raft_log {
     size_t count;
     uint64_t base_index;
     uint64_t base_term;
-    uint64_t bytes; /* total size of the bodies */
 };
 
 /* A reference-counted snapshot, shared by the engine and by transfers in progress. The engine's

@@ -36,13 +36,11 @@ void raft_log_append(struct raft_log *log, const struct hm_entry *entry)
     struct hm_entry *held = &HM_APPEND(log->entries, log->count);
     *held = *entry;
     held->body = entry->body.size ? hm_bytes_copy(entry->body) : (struct hm_bytes){0};
-    log->bytes += entry->body.size;
 }
 
 static void release_entries(struct raft_log *log, size_t first, size_t end)
 {
     for (size_t i = first; i < end; i++) {
-        log->bytes -= log->entries[i].body.size;
         hm_bytes_free(log->entries[i].body);
     }
 }

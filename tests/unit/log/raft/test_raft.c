@@ -459,7 +459,6 @@ TEST(test_a_log_releases_what_it_does_not_use)
     size_t peak_size = malloc_usable_size(log.entries);
     raft_log_drop(&log, 9990, 9990);
     assert_int_equal(log.count, 10);
-    assert_int_equal(log.bytes, 10);
     assert_true(malloc_usable_size(log.entries) < peak_size / 2);
     assert_int_equal(raft_log_term_at(&log, 9991), 9991);
     assert_int_equal(raft_log_term_at(&log, 10000), 10000);
