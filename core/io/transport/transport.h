@@ -165,14 +165,13 @@ void hm_transport_send_to(struct hm_transport *transport, const struct hm_receiv
 void hm_transport_answer_enrollment(struct hm_transport *transport, uint64_t number, bool with_key,
                                     struct hm_bytes message);
 /* Starts accepting streams from other clusters that are sealed with this key. They carry only
- * requests and responses of at most HM_CLUSTER_BYTES_MAX. An attacker who compromises another
- * cluster has this key, so a frame above HM_CLUSTER_FRAME_BYTES_MAX closes its stream, and the
- * idlest stream is evicted above HM_CLUSTER_STREAMS_MAX. */
+ * requests and responses. An attacker who compromises another cluster has this key, so a frame
+ * above HM_CLUSTER_FRAME_BYTES_MAX closes its stream, and the idlest stream is evicted above
+ * HM_CLUSTER_STREAMS_MAX. */
 void hm_transport_federate(struct hm_transport *transport, const struct hm_key *key);
 void hm_transport_request(struct hm_transport *transport, const struct hm_addr *to, uint64_t call,
                           struct hm_bytes question);
 void hm_transport_answer(struct hm_transport *transport, uint64_t number, struct hm_bytes answer);
-#define HM_CLUSTER_BYTES_MAX       (64u << 10)
 #define HM_CLUSTER_FRAME_BYTES_MAX (1u << 20)
 #define HM_CLUSTER_STREAMS_MAX     64u
 /* Starts or stops keeping the stream to this address connected while it is idle. A held stream

@@ -185,11 +185,12 @@ TEST(test_clusters_exchange_requests_with_the_federation_key)
     assert_int_equal(world.a.why, HM_UNSEALED);
     /* During key rotation, the old key is also accepted. */
     hm_transport_federate(world.b.transport, &both);
-    memset(hm_buf_extend(&world.b.last, HM_CLUSTER_BYTES_MAX), 'x', HM_CLUSTER_BYTES_MAX);
+    const size_t answer_bytes = 64u << 10;
+    memset(hm_buf_extend(&world.b.last, answer_bytes), 'x', answer_bytes);
     hm_transport_request(world.a.transport, &world.b.addr, 3, hm_bytes_of_text("question"));
     UNTIL(&world, world.a.ups == 3);
     assert_int_equal(world.a.why, HM_OK);
-    assert_int_equal(world.a.bytes, HM_CLUSTER_BYTES_MAX);
+    assert_int_equal(world.a.bytes, answer_bytes);
     /* Messages that a cluster sends to its own nodes are not delivered in a different cluster. */
     assert_int_equal(world.b.payloads, 0);
     struct hm_addr gone = world.b.addr;
