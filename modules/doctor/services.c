@@ -166,11 +166,6 @@ static void await_first_checks(struct hm_doctor *doctor, const char *host)
     }
 }
 
-static bool is_drained(const struct hm_instance_view *instance)
-{
-    return instance->condition == HM_CONDITION_DRAINING;
-}
-
 static const char *describe_replacement(const struct hm_instance_view *drained)
 {
     bool has_outage = drained->verdict == HM_VERDICT_UNAVAILABLE ||
@@ -263,7 +258,7 @@ static void check_local_instances(struct hm_doctor *doctor, const char *host, js
             json_object_set_new(faulty, service, json_true()); /* the host role reports the fix */
         } else if (is_own && is_undrain_pending(doctor, instance)) {
             report_pending_undrain(doctor, instance);
-        } else if (is_own && is_drained(instance)) {
+        } else if (is_own && instance->condition == HM_CONDITION_DRAINING) {
             if (!hm_doctor_has_problem(
                     doctor, "membership")) { /* otherwise its checks may not have started */
                 note_drained_instance(doctor, instance);

@@ -26,19 +26,10 @@ static bool open_live(const char *path, struct hm_client *client)
     return hm_control_connect(path, &client->control, NULL) == HM_OK;
 }
 
-/* Finds out whether this machine is the only member, as after an `init` by mistake. Returns the
- * exit code. */
-static int check_if_alone(struct hm_client *client, bool *alone)
+/* Returns true if this machine is the only member, as after an `init` by mistake. */
+static bool is_alone(const struct hm_members_reply *list)
 {
-    const struct hm_message query = HM_MSG(members_query);
-    struct hm_message reply;
-    int code = hm_client_request(client, &query, 0, HM_MSG_members_reply, &reply);
-    *alone = code == EXIT_OK;
-    for (size_t i = 0; i < (code == EXIT_OK ? reply.members_reply.members_count : 0); i++) {
-        const struct hm_addr *addr = &reply.members_reply.members[i].member.addr;
-        *alone = *alone && hm_route_is_own(addr);
-    }
-    return code;
+    return !HM_FIND(list->members, list->members_count, view, !hm_route_is_own(&view->member.addr));
 }
 
 /* Returns true if the node cannot leave because it is not a member: the cluster rejects its
@@ -58,13 +49,13 @@ static bool is_no_member(struct hm_client *client, bool is_nginx)
 static int request_node_leave(struct hm_client *client, bool is_nginx)
 {
     struct hm_message reply = {0};
-    bool alone;
+    struct hm_message listing;
     /* nginx is revoked with its machine, but may not have learned that yet. */
     if (is_no_member(client, is_nginx) || (is_nginx && hm_setup_is_revoked())) {
         return EXIT_OK;
     }
-    int code = check_if_alone(client, &alone);
-    if (code != EXIT_OK || alone) {
+    int code = hm_client_request(client, &HM_MSG(members_query), 0, HM_MSG_members_reply, &listing);
+    if (code != EXIT_OK || is_alone(&listing.members_reply)) {
         return code;
     }
     code = hm_client_leave(client, &reply);

@@ -129,15 +129,14 @@ static enum hm_status find_peers(struct enrollment *enrollment, struct hm_buf *e
             resolve_peer(enrollment, word, &unresolved);
         }
     }
-    if (enrollment->count == 0) {
-        hm_buf_printf(error, "no cluster member to contact: %.*s", (int)unresolved.size,
-                      unresolved.size ? (const char *)unresolved.data : "");
-        if (unresolved.size == 0) {
-            hm_buf_append_text(
-                error, "append a member's address to the token, for example hm1-...@10.0.0.1");
-        }
+    if (enrollment->count > 0) {
+        return HM_OK;
     }
-    return enrollment->count > 0 ? HM_OK : HM_BAD_ARGUMENT;
+    hm_buf_printf(error, "no cluster member to contact: %s",
+                  unresolved.size
+                      ? hm_buf_text(&unresolved)
+                      : "append a member's address to the token, for example hm1-...@10.0.0.1");
+    return HM_BAD_ARGUMENT;
 }
 
 /* ---- requests ---- */
@@ -177,7 +176,7 @@ static void send_request(const struct hm_token *token, struct peer *peer, hm_ms 
         peer->why = errno; /* error of this datagram, or an ICMP error about the last one */
     }
     peer->request_at = now + peer->wait_ms;
-    peer->wait_ms = 2 * peer->wait_ms < REPEAT_MAX_MS ? 2 * peer->wait_ms : REPEAT_MAX_MS;
+    peer->wait_ms = hm_min(2 * peer->wait_ms, REPEAT_MAX_MS);
 }
 
 static void copy_enrollment(const struct hm_enroll_answer *answer, const struct peer *peer,
@@ -457,9 +456,4 @@ enum hm_status hm_enroll(const struct hm_enroll_options *request, struct hm_enro
     }
     hm_wipe(&enrollment, sizeof enrollment);
     return status;
-}
-
-void hm_enroll_result_wipe(struct hm_enroll_result *enrolled)
-{
-    hm_wipe(enrolled, sizeof *enrolled);
 }

@@ -68,5 +68,3 @@ HM_MUST_USE enum hm_status hm_enroll(const struct hm_enroll_options *request,
                                      struct hm_enroll_result *out, struct hm_buf *error);
 /* Derives the seed of the node key that the machine enrolls if `request->node_key` is NULL. */
 void hm_enroll_derive_key(const struct hm_enroll_options *request, uint8_t out[HM_KEY_BYTES]);
-/* Wipes the whole struct, including the cluster key. */
-void hm_enroll_result_wipe(struct hm_enroll_result *enrolled);

@@ -22,12 +22,8 @@
 
 enum {
     KEY_ZONE = 0x500,
-    KEY_ROLES,
     KEY_NAME,
     KEY_ADDRESS,
-    KEY_HTTP_PORT,
-    KEY_PUBLIC_ADDRESS,
-    KEY_NO_RESOLVER,
     KEY_DRY_RUN,
     KEY_RESTORE,
     KEY_REPLACE,
@@ -40,17 +36,17 @@ static const struct argp_option options[] = {
     {"restore", KEY_RESTORE, "BACKUP", 0, "Same as `hivemind restore BACKUP`"},
     {"zone", KEY_ZONE, "ZONE", 0,
      "DNS zone in which services resolve as NAME.ZONE (default: home.arpa); can be repeated"},
-    {"roles", KEY_ROLES, "ROLES", 0,
+    {"roles", HM_OPTION_ROLES, "ROLES", 0,
      "Roles of the node: control,dns,host,http,nginx (default: all; nginx only if it is "
      "installed)"},
     {"name", KEY_NAME, "NAME", 0, "Name of the node (default: the machine's host name)"},
     {"address", KEY_ADDRESS, "IP", 0,
      "Address at which other machines reach this machine (default: the source address of the "
      "default route)"},
-    {"http-port", KEY_HTTP_PORT, "PORT", 0,
+    {"http-port", HM_OPTION_HTTP_PORT, "PORT", 0,
      "Port on which nginx serves virtual hosts (default: 80)"},
-    {"public-address", KEY_PUBLIC_ADDRESS, "IP", 0, HM_SETUP_PUBLIC_ADDRESS_HELP},
-    {"no-resolver", KEY_NO_RESOLVER, NULL, 0, HM_SETUP_NO_RESOLVER_HELP},
+    {"public-address", HM_OPTION_PUBLIC_ADDRESS, "IP", 0, HM_SETUP_PUBLIC_ADDRESS_HELP},
+    {"no-resolver", HM_OPTION_NO_RESOLVER, NULL, 0, HM_SETUP_NO_RESOLVER_HELP},
     {"dry-run", KEY_DRY_RUN, NULL, 0, "Print the files without changing anything"},
     {"replace", KEY_REPLACE, NULL, 0, HM_RESTORE_REPLACE_HELP},
     {"force", KEY_FORCE, NULL, 0, HM_FINDINGS_FORCE_HELP},
@@ -73,7 +69,6 @@ static void parse_option(struct hm_invocation *invocation, int key, char *text,
                          struct argp_state *state)
 {
     struct init *init = invocation->own;
-    struct hm_buf error = {0};
     switch (key) {
     case KEY_ZONE:
         if (init->setup.zone_count == HM_SETUP_ZONES_MAX) {
@@ -82,23 +77,8 @@ static void parse_option(struct hm_invocation *invocation, int key, char *text,
         text[hm_option_domain(state, text, "--zone").size] = 0;
         init->zones[init->setup.zone_count++] = text;
         break;
-    case KEY_ROLES:
-        if (!hm_setup_parse_roles(text, &init->setup.roles, &error)) {
-            argp_error(state, "%s", hm_buf_text(&error));
-        }
-        break;
-    case KEY_PUBLIC_ADDRESS:
-        if (!hm_setup_check_public_address(text, &error)) {
-            argp_error(state, "%s", hm_buf_text(&error));
-        }
-        init->setup.public_address = text;
-        break;
-    case KEY_NO_RESOLVER:
-        init->setup.skips_resolver = true;
-        break;
-    case KEY_HTTP_PORT:
-        init->setup.http_port = (uint16_t)hm_option_number(state, text, "--http-port", 1, 65535);
-        break;
+    default:
+        hm_setup_parse_option(&init->setup, key, text, state);
     }
 }
 

@@ -23,34 +23,30 @@
 #define PREDECESSOR_MS 60000u
 
 enum {
-    KEY_ROLE = 0x500,
-    KEY_SERVICE,
+    KEY_SERVICE = 0x500,
     KEY_NAME,
     KEY_NO_CONTROL,
     KEY_ADDRESS,
-    KEY_HTTP_PORT,
-    KEY_PUBLIC_ADDRESS,
-    KEY_NO_RESOLVER,
     KEY_DRY_RUN,
     KEY_MOVE,
     KEY_RENAME,
 };
 
 static const struct argp_option options[] = {
-    {"roles", KEY_ROLE, "ROLES", 0,
+    {"roles", HM_OPTION_ROLES, "ROLES", 0,
      "Roles of the node: control,dns,host,http,nginx (default: dns and host; nginx if it is "
      "installed; control and http if the cluster has fewer than three control nodes)"},
-    {"role", KEY_ROLE, "ROLES", 0, "Same as --roles"},
+    {"role", HM_OPTION_ROLES, "ROLES", 0, "Same as --roles"},
     {"service", KEY_SERVICE, "NAME:PORT", 0, "Announce a service on this machine; can be repeated"},
     {"name", KEY_NAME, "NAME", 0, "Name of the node (default: the machine's host name)"},
     {"no-control", KEY_NO_CONTROL, NULL, 0, "Never make this machine a control node automatically"},
     {"address", KEY_ADDRESS, "IP", 0,
      "Address at which other machines reach this machine (default: the source address of the route "
      "to the cluster)"},
-    {"http-port", KEY_HTTP_PORT, "PORT", 0,
+    {"http-port", HM_OPTION_HTTP_PORT, "PORT", 0,
      "Port on which nginx serves virtual hosts (default: 80)"},
-    {"public-address", KEY_PUBLIC_ADDRESS, "IP", 0, HM_SETUP_PUBLIC_ADDRESS_HELP},
-    {"no-resolver", KEY_NO_RESOLVER, NULL, 0, HM_SETUP_NO_RESOLVER_HELP},
+    {"public-address", HM_OPTION_PUBLIC_ADDRESS, "IP", 0, HM_SETUP_PUBLIC_ADDRESS_HELP},
+    {"no-resolver", HM_OPTION_NO_RESOLVER, NULL, 0, HM_SETUP_NO_RESOLVER_HELP},
     {"dry-run", KEY_DRY_RUN, NULL, 0,
      "Contact the cluster and print the files, without setting up this machine"},
     {"move", KEY_MOVE, NULL, 0,
@@ -87,11 +83,7 @@ static void parse_option(struct hm_invocation *invocation, int key, char *text,
 {
     struct join *own = invocation->own;
     struct hm_buf error = {0};
-    bool is_valid = true;
     switch (key) {
-    case KEY_ROLE:
-        is_valid = hm_setup_parse_roles(text, &own->setup.roles, &error);
-        break;
     case KEY_SERVICE:
         if (own->setup.service_count == SERVICES_MAX) {
             argp_error(state,
@@ -99,25 +91,16 @@ static void parse_option(struct hm_invocation *invocation, int key, char *text,
                        "`hivemind announce`",
                        SERVICES_MAX);
         }
-        is_valid = hm_setup_parse_service(text, &own->services[own->setup.service_count++], &error);
+        if (!hm_setup_parse_service(text, &own->services[own->setup.service_count++], &error)) {
+            argp_error(state, "%s", hm_buf_text(&error));
+        }
         break;
     case KEY_NAME:
     case KEY_RENAME:
         own->name = hm_option_name(state, text, "the node name");
         break;
-    case KEY_PUBLIC_ADDRESS:
-        is_valid = hm_setup_check_public_address(text, &error);
-        own->setup.public_address = text;
-        break;
-    case KEY_NO_RESOLVER:
-        own->setup.skips_resolver = true;
-        break;
-    case KEY_HTTP_PORT:
-        own->setup.http_port = (uint16_t)hm_option_number(state, text, "--http-port", 1, 65535);
-        break;
-    }
-    if (!is_valid) {
-        argp_error(state, "%s", hm_buf_text(&error));
+    default:
+        hm_setup_parse_option(&own->setup, key, text, state);
     }
 }
 
@@ -766,7 +749,7 @@ static int run_join(struct hm_invocation *invocation)
     hm_key_wipe(&own->secret);
     hm_key_wipe(&own->seed);
     hm_token_wipe(&own->token);
-    hm_enroll_result_wipe(&own->enrolled);
+    hm_wipe(&own->enrolled, sizeof own->enrolled);
     return code;
 }
 

@@ -64,18 +64,33 @@ bool hm_setup_parse_service(const char *text, struct hm_setup_service *out, stru
     return true;
 }
 
-bool hm_setup_check_public_address(const char *text, struct hm_buf *error)
+void hm_setup_parse_option(struct hm_setup *setup, int key, char *text, struct argp_state *state)
 {
+    struct hm_buf error = {0};
     struct hm_addr addr;
-    if (strcmp(text, "none") != 0 &&
-        !hm_nginx_parse_public_address(hm_bytes_of_text(text), &addr)) {
-        hm_buf_printf(
-            error,
-            "invalid --public-address '%s': expected an IP address such as 203.0.113.7, or none",
-            text);
-        return false;
+    switch (key) {
+    case HM_OPTION_ROLES:
+        if (!hm_setup_parse_roles(text, &setup->roles, &error)) {
+            argp_error(state, "%s", hm_buf_text(&error));
+        }
+        break;
+    case HM_OPTION_PUBLIC_ADDRESS:
+        if (strcmp(text, "none") != 0 &&
+            !hm_nginx_parse_public_address(hm_bytes_of_text(text), &addr)) {
+            argp_error(state,
+                       "invalid --public-address '%s': expected an IP address such as "
+                       "203.0.113.7, or none",
+                       text);
+        }
+        setup->public_address = text;
+        break;
+    case HM_OPTION_NO_RESOLVER:
+        setup->skips_resolver = true;
+        break;
+    case HM_OPTION_HTTP_PORT:
+        setup->http_port = (uint16_t)hm_option_number(state, text, "--http-port", 1, 65535);
+        break;
     }
-    return true;
 }
 
 void hm_setup_report_zones(const struct hm_setup *setup)

@@ -2,9 +2,16 @@
  * files, starts the units, and waits until they respond. */
 #pragma once
 
+#include "core/cli/framework/cli.h"
 #include "modules/lib/provisioning/request.h"
 
-/* The help texts of options that `init` and `join` share. */
+/* The argp keys and the help texts of options that `init` and `join` share. */
+enum {
+    HM_OPTION_ROLES = 0x580,
+    HM_OPTION_HTTP_PORT,
+    HM_OPTION_PUBLIC_ADDRESS,
+    HM_OPTION_NO_RESOLVER
+};
 #define HM_SETUP_PUBLIC_ADDRESS_HELP                                                               \
     "Address of this machine's nginx that DNS returns for virtual hosts without an IP allowlist; " \
     "`none` removes the address"
@@ -14,9 +21,8 @@
 /* Parses roles such as "control,host", and adds them to `roles`. Returns false, with a message
  * in `error`, for an unknown role. */
 bool hm_setup_parse_roles(const char *text, unsigned *roles, struct hm_buf *error);
-/* Validates the value of --public-address. Returns false, with a message in `error`, if it is
- * invalid. */
-bool hm_setup_check_public_address(const char *text, struct hm_buf *error);
+/* Stores a shared option in `setup`, or exits if its value is invalid. Ignores other keys. */
+void hm_setup_parse_option(struct hm_setup *setup, int key, char *text, struct argp_state *state);
 /* Parses a service such as "web:8080". Returns false, with a message in `error`, if it is
  * invalid. */
 bool hm_setup_parse_service(const char *text, struct hm_setup_service *out, struct hm_buf *error);
