@@ -67,8 +67,7 @@ static int send_operation(struct hm_invocation *invocation, struct hm_message *r
 static int run_members(struct hm_invocation *invocation)
 {
     struct hm_message reply;
-    int code =
-        hm_client_answer(&invocation->client, invocation->own, 0, HM_MSG_members_reply, &reply);
+    int code = send_operation(invocation, &reply);
     if (code != EXIT_OK) {
         return code;
     }

@@ -140,38 +140,26 @@ static void on_stopped(void *context, enum hm_status status, const char *why)
 
 /* ---- configuration of the node ---- */
 
-static void set_node(const struct hm_settings *settings, const struct hm_node_location *location,
-                     struct hm_node_config *node)
+/* Sets the fields of run->node that come from the settings. A reload keeps all other fields. */
+static void apply_settings(struct run *run)
 {
-    *node = (struct hm_node_config){
-        .name = location->name,
-        .role_count = settings->role_count,
-        .serve_joins = hm_conf_flag(settings->root, "serve_joins"),
-        .unresponsive_grace_ms = HM_UNRESPONSIVE_GRACE_MS,
-        .restart_grace_ms = hm_conf_duration(settings->root, "restart_grace"),
-        .key_id = node->key_id, /* a reload does not change the cluster key */
-        .token = node->token,
-        .token_file = node->token_file,
-        .root_key = node->root_key,
-        .counters = node->counters,
-        .counter_count = node->counter_count,
-        .list_restarts = node->list_restarts,
-        .list_context = node->list_context,
-        .control_sides = node->control_sides,
-        .modules = settings->modules,
-        .sections = settings->sections,
-        .root = settings->root,
-        .module_count = settings->module_count,
-    };
+    const struct hm_settings *settings = &run->settings;
+    const struct hm_conf_node *control = hm_settings_section(settings, "control");
+    struct hm_node_config *node = &run->node;
     memcpy(node->roles, settings->roles, sizeof node->roles);
-    for (size_t i = 0; i < settings->module_count; i++) {
-        const struct hm_conf_node *section = settings->sections[i];
-        if (section && strcmp(settings->modules[i]->name, "control") == 0) {
-            node->bootstrap = hm_conf_flag(section, "bootstrap");
-            node->voters_target = (uint32_t)hm_conf_integer(section, "voters");
-            node->removal_brake_ms = hm_conf_duration(section, "removal_brake");
-            node->unresponsive_grace_ms = hm_conf_duration(section, "unresponsive_grace");
-        }
+    node->role_count = settings->role_count;
+    node->serve_joins = hm_conf_flag(settings->root, "serve_joins");
+    node->unresponsive_grace_ms = HM_UNRESPONSIVE_GRACE_MS;
+    node->restart_grace_ms = hm_conf_duration(settings->root, "restart_grace");
+    node->modules = settings->modules;
+    node->sections = settings->sections;
+    node->root = settings->root;
+    node->module_count = settings->module_count;
+    if (control) {
+        node->bootstrap = hm_conf_flag(control, "bootstrap");
+        node->voters_target = (uint32_t)hm_conf_integer(control, "voters");
+        node->removal_brake_ms = hm_conf_duration(control, "removal_brake");
+        node->unresponsive_grace_ms = hm_conf_duration(control, "unresponsive_grace");
     }
 }
 
@@ -289,7 +277,7 @@ static void reload_config(struct run *run)
         *now = fresh;
     }
     run->log.level = level_of(now);
-    set_node(&run->settings, &run->location, &run->node);
+    apply_settings(run);
     hm_address_monitor_set_log_level(run->address_monitor, run->log.level);
     hm_address_monitor_reload(run->address_monitor, now->sections, now->root,
                               (const char *const *)now->join, now->join_count);
@@ -479,8 +467,9 @@ static enum hm_status open_node(struct run *run)
         run->node.counter_count = HM_COUNT(run->counters);
         run->node.list_restarts = run->options->temporary ? NULL : list_restarts;
         run->node.list_context = run;
-        set_node(&run->settings, &run->location, &run->node);
+        run->node.name = run->location.name;
         run->node.key_id = hm_key_id(&key);
+        apply_settings(run);
         status = hm_address_monitor_open(run->loop, &config, &run->address_monitor, &run->error);
     }
     if (status == HM_OK) {

@@ -480,7 +480,7 @@ static int run_create(struct hm_invocation *invocation)
     HM_EACH(spec->roles, like ? spec->role_count : 0, role) {
         print_local_config(invocation, like, &role->name);
     }
-    if (like && HM_FIND(spec->roles, spec->role_count, role, hm_name_is(&role->name, "host"))) {
+    if (like && hm_roles_have(spec->roles, spec->role_count, "host")) {
         print_services(like, &spec->like, &history.listing);
     }
     return EXIT_OK;

@@ -71,8 +71,9 @@ static void print_item(const struct hm_invocation *invocation, const struct hm_l
 
 /* Prints the entries page by page. Unless the read is local, the first page is up to date, so a
  * read without --to stops at the end of the log as of that page. */
-static int print_pages(struct hm_invocation *invocation, struct hm_log_read *read)
+static int print_pages(struct hm_invocation *invocation)
 {
+    struct hm_log_read *read = invocation->own;
     for (;;) {
         struct hm_message reply;
         struct hm_message query = {.kind = HM_MSG_log_read, .log_read = *read};
@@ -125,17 +126,12 @@ static void check_read(struct hm_invocation *invocation, struct argp_state *stat
     }
 }
 
-static int run_read(struct hm_invocation *invocation)
-{
-    return print_pages(invocation, invocation->own);
-}
-
 static int run_follow(struct hm_invocation *invocation)
 {
     struct hm_log_read *read = invocation->own;
     read->local = true;
     read->wait_ms = FOLLOW_MS;
-    return print_pages(invocation, read);
+    return print_pages(invocation);
 }
 
 const struct hm_command hm_command_log_read = {
@@ -149,7 +145,7 @@ const struct hm_command hm_command_log_read = {
     .options = read_options,
     .context_bytes = sizeof(struct hm_log_read),
     .check = check_read,
-    .run = run_read,
+    .run = print_pages,
 };
 
 const struct hm_command hm_command_log_follow = {

@@ -32,8 +32,7 @@ static bool is_module_file(const char *name)
 /* Returns NAME from a path .../NAME.so. The caller frees the result. */
 static char *name_of(const char *path)
 {
-    const char *slash = strrchr(path, '/');
-    char *name = hm_copy_text(slash ? slash + 1 : path);
+    char *name = hm_copy_text(basename(path));
     name[strlen(name) - strlen(SUFFIX)] = 0;
     return name;
 }
@@ -91,8 +90,7 @@ static bool is_file(const char *search_path)
 
 static bool is_file_of(const char *search_path, const char *name)
 {
-    const char *slash = strrchr(search_path, '/');
-    const char *own = slash ? slash + 1 : search_path;
+    const char *own = basename(search_path);
     size_t size = strlen(name);
     return is_file(search_path) && strncmp(own, name, size) == 0 && strcmp(own + size, SUFFIX) == 0;
 }
