@@ -85,7 +85,7 @@ static void replace_service(struct hm_http_call *call, const struct hm_message *
         hm_consul_add_step(call, hm_consul_step(before.instance, HM_WITHDRAW));
     }
     hm_consul_register(call, read);
-    hm_consul_change(call, NULL);
+    hm_consul_change(call);
 }
 
 static void put_service(struct hm_http_call *call, const struct hm_message *reply)
@@ -115,7 +115,7 @@ static void drop_service(struct hm_http_call *call, const struct hm_message *rep
         hm_http_refuse(call, 404, "no service with ID %.255s is registered on this host", id);
     } else if (hm_http_covers(call, found.instance->service.text)) {
         hm_consul_add_step(call, hm_consul_step(found.instance, HM_WITHDRAW));
-        hm_consul_change(call, NULL);
+        hm_consul_change(call);
     }
 }
 
@@ -184,7 +184,7 @@ static void set_maintenance(struct hm_http_call *call, const struct hm_message *
         hm_http_refuse(call, 404, "no service with ID %.255s is registered on this host", id);
     } else if (hm_http_covers(call, id ? service.instance->service.text : NULL)) {
         hm_consul_add_step(call, hm_consul_step(id ? service.instance : &all, what));
-        hm_consul_change(call, NULL);
+        hm_consul_change(call);
     }
 }
 

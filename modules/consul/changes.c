@@ -7,26 +7,22 @@
 /* Messages to the node, one after the other. */
 struct change {
     struct hm_message *steps;
-    uint32_t capacity;
     uint32_t count;
-    uint32_t next;
-    bool lists_services; /* the pending reply lists this host's services */
+    uint32_t next; /* 0: the pending reply lists this host's services */
     bool ignores_refused_sites;
     uint64_t index; /* log index of the last change; 0: none, or already applied locally */
 };
 
+static void free_change(void *own)
+{
+    struct change *change = own;
+    hm_free(change->steps);
+}
+
 void hm_consul_add_step(struct hm_http_call *call, struct hm_message step)
 {
     struct change *change = call->own;
-    if (change->count == change->capacity) {
-        const struct hm_message *before = change->steps;
-        change->capacity = 2 * change->capacity + 2;
-        change->steps = hm_arena_alloc(&call->arena, change->capacity, sizeof step);
-        for (uint32_t i = 0; i < change->count; i++) {
-            change->steps[i] = before[i];
-        }
-    }
-    change->steps[change->count++] = step;
+    HM_APPEND(change->steps, change->count) = step;
 }
 
 void hm_consul_ignore_refused_sites(struct hm_http_call *call)
@@ -41,9 +37,9 @@ static bool check_reply(struct hm_http_call *call, const struct hm_message *repl
 {
     struct change *change = call->own;
     const struct hm_change_report *report = &reply->change_report;
-    const struct hm_message *step = change->next ? &change->steps[change->next - 1] : NULL;
+    const struct hm_message *step = &change->steps[change->next - 1];
     bool withdraws =
-        step && step->kind == HM_MSG_change_instance && step->change_instance.what == HM_WITHDRAW;
+        step->kind == HM_MSG_change_instance && step->change_instance.what == HM_WITHDRAW;
     if (reply->kind != HM_MSG_change_report) {
         bool is_gone =
             withdraws && reply->kind == HM_MSG_answer && reply->answer.status == HM_NOT_FOUND;
@@ -62,12 +58,9 @@ static bool check_reply(struct hm_http_call *call, const struct hm_message *repl
     return true;
 }
 
-void hm_consul_change(struct hm_http_call *call, const struct hm_message *reply)
+void hm_consul_change(struct hm_http_call *call)
 {
     struct change *change = call->own;
-    if (reply && !check_reply(call, reply)) {
-        return;
-    }
     uint64_t index = change->index;
     if (change->next < change->count) {
         hm_http_query(call, &change->steps[change->next++], HM_HTTP_WAIT_MS);
@@ -85,16 +78,16 @@ bool hm_consul_query_local_services(struct hm_http_call *call, const struct hm_m
     struct change *change = call->own;
     if (!reply) {
         call->own = change = hm_arena_alloc(&call->arena, 1, sizeof *change);
-        change->lists_services = true;
-        hm_http_query(call, &HM_MSG(own_instances_query), 0);
-        return false;
+        call->free_user_data = free_change;
     }
-    if (!change->lists_services) {
-        hm_consul_change(call, reply);
-        return false;
+    if (change->next == 0) {
+        return hm_http_query_once(call, reply, &HM_MSG(own_instances_query),
+                                  HM_MSG_instances_reply);
     }
-    change->lists_services = false;
-    return !hm_http_refused(call, reply, HM_MSG_instances_reply);
+    if (check_reply(call, reply)) {
+        hm_consul_change(call);
+    }
+    return false;
 }
 
 struct hm_message hm_consul_step(const struct hm_instance_view *instance,

@@ -16,9 +16,8 @@ struct hm_message hm_consul_step(const struct hm_instance_view *instance,
 void hm_consul_report_check(struct hm_http_call *call, const struct hm_instance_view *instance,
                             const struct hm_check_tag *tag, bool passes, const char *why);
 void hm_consul_register(struct hm_http_call *call, const struct hm_consul_registration *read);
-/* Runs the steps, then waits until the change is visible on this node. `reply` is the reply to
- * the previous step, or NULL. */
-void hm_consul_change(struct hm_http_call *call, const struct hm_message *reply);
+/* Runs the steps, then waits until the change is visible on this node. */
+void hm_consul_change(struct hm_http_call *call);
 
 /* Helpers for the route tables. */
 /* clang-format off */

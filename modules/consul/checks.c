@@ -198,14 +198,12 @@ static void set_check(struct hm_http_call *call, const struct hm_message *reply,
             subject = name;
         }
     }
-    if (subject) {
-        if (hm_http_covers(call, subject)) {
-            hm_consul_change(call, NULL);
-        }
-    } else if (!call->request->replied) {
+    if (!subject) {
         hm_http_refuse(
             call, 404,
             "no TTL check with ID %.255s is registered on this host; register the check first", id);
+    } else if (hm_http_covers(call, subject)) {
+        hm_consul_change(call);
     }
 }
 
@@ -313,7 +311,7 @@ static void add_check(struct hm_http_call *call, const struct hm_http_instance *
                                check.initial_status == HM_CONSUL_REPORTS_PASSING,
                                "no status reported yet");
     }
-    hm_consul_change(call, NULL);
+    hm_consul_change(call);
 }
 
 /* PUT /v1/agent/check/register: takes a body such as {"ID": "db", "ServiceID": "web", "TTL":
@@ -357,7 +355,7 @@ static void drop_check(struct hm_http_call *call, const struct hm_message *reply
     if (!subject) {
         hm_http_refuse(call, 404, "no check with ID %.255s is registered on this host", id);
     } else if (hm_http_covers(call, subject)) {
-        hm_consul_change(call, NULL);
+        hm_consul_change(call);
     }
 }
 

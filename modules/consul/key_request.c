@@ -7,7 +7,7 @@ struct run {
     const struct hm_records *records;
     struct hm_key_request *request;
     const struct hm_http_grant *grant;
-    struct hm_arena arena;
+    struct hm_arena *arena;
     struct hm_request_write write;
     struct hm_buf *output;
     bool is_summed; /* `bytes` and `count`, the totals of all keys, have been computed */
@@ -42,7 +42,7 @@ static enum hm_status read_records(struct run *run, uint64_t deletion_index)
     struct hm_key_request *request = run->request;
     struct hm_range range = find_addressed(run);
     size_t count = hm_min(range.end - range.first, HM_KEYS_MAX);
-    struct hm_consul_record *records = hm_arena_alloc(&run->arena, count, sizeof *records);
+    struct hm_consul_record *records = hm_arena_alloc(run->arena, count, sizeof *records);
     request->found_index = 0;
     for (size_t i = 0; i < count; i++) {
         const struct hm_record *record = run->records->items[range.first + i];
@@ -109,7 +109,7 @@ static enum hm_status acquire_lock(struct run *run, const struct hm_consul_key *
                                    struct hm_consul_key *value)
 {
     const struct hm_key_request *request = run->request;
-    char *id = hm_arena_alloc(&run->arena, HM_ID_TEXT_BYTES, 1);
+    char *id = hm_arena_alloc(run->arena, HM_ID_TEXT_BYTES, 1);
     struct hm_bytes session = hm_bytes_of_text(hm_id_format(&request->session, id));
     const struct hm_record *delayed =
         hm_records_of(run->records, HM_SCOPE_KEY_DELAYS, request->key);
@@ -162,7 +162,7 @@ static enum hm_status put_key(struct run *run)
             "limit reached for the number or total size of keys in the cluster or in "
             "this token's scope; delete unused keys (see `hivemind help limits`)");
     }
-    hm_consul_keys_change(run->records, request->key, &request->value, &run->arena, &run->write);
+    hm_consul_keys_change(run->records, request->key, &request->value, run->arena, &run->write);
     return status;
 }
 
@@ -177,7 +177,7 @@ static enum hm_status delete_keys(struct run *run)
     for (size_t i = range.first; i < range.end && !request->more; i++) {
         request->more = run->write.changes_count == HM_WRITE_CHANGES_MAX;
         if (!request->more) {
-            hm_consul_keys_change(run->records, run->records->items[i]->key, NULL, &run->arena,
+            hm_consul_keys_change(run->records, run->records->items[i]->key, NULL, run->arena,
                                   &run->write);
         }
     }
@@ -209,7 +209,7 @@ static enum hm_status create_session(struct hm_module_ctx *ctx, struct run *run)
     }
     HM_LOCAL(hm_buf, value);
     hm_consul_session_encode(session, &value);
-    hm_write_change(run->records, request->scope, request->key, &value, &run->arena, &run->write);
+    hm_write_change(run->records, request->scope, request->key, &value, run->arena, &run->write);
     return HM_OK;
 }
 
@@ -218,7 +218,7 @@ static enum hm_status destroy_session(struct run *run)
     struct hm_key_request *request = run->request;
     const struct hm_record *session = hm_records_of(run->records, request->scope, request->key);
     if (session) {
-        hm_consul_keys_end_session(run->records, session, request->time_ms, &run->arena,
+        hm_consul_keys_end_session(run->records, session, request->time_ms, run->arena,
                                    &run->write);
         const struct hm_change *last = &run->write.changes[run->write.changes_count - 1];
         request->more = !hm_name_is(&last->scope, HM_SCOPE_KEY_SESSIONS);
@@ -298,12 +298,14 @@ static enum hm_status prepare_write(struct hm_module_ctx *ctx, struct run *run)
     }
 }
 
-static enum hm_status run_request(struct hm_module_ctx *ctx, struct hm_http_call *call,
-                                  struct run *run, uint64_t *write)
+enum hm_status hm_key_request_run(struct hm_module_ctx *ctx, struct hm_http_call *call,
+                                  struct hm_buf *output, uint64_t *write)
 {
-    struct hm_key_request *request = run->request;
+    struct hm_key_request *request = call->own;
+    HM_LOCAL(hm_arena, arena);
+    struct run run = {hm_module_records(ctx), request, call->grant, &arena, .output = output};
     request->more = false;
-    if (hm_consul_keys_version(run->records) < request->version) {
+    if (hm_consul_keys_version(run.records) < request->version) {
         request->seen_version = request->version - 1;
         return HM_STALE;
     }
@@ -312,25 +314,16 @@ static enum hm_status run_request(struct hm_module_ctx *ctx, struct hm_http_call
         if (request->index > hm_module_index(ctx)) {
             request->index = 0;
         }
-        return read_records(run, hm_consul_of(call)->deletion_index);
+        return read_records(&run, hm_consul_of(call)->deletion_index);
     }
-    hm_write_begin(&run->write, &run->arena);
-    enum hm_status status = prepare_write(ctx, run);
-    if (status == HM_OK && !may_write(run)) {
+    hm_write_begin(&run.write, run.arena);
+    enum hm_status status = prepare_write(ctx, &run);
+    if (status == HM_OK && !may_write(&run)) {
         status = HM_DENIED;
     }
-    if (status == HM_OK && run->write.changes_count) {
-        struct hm_module_write view = hm_consul_keys_module_write(&run->write);
+    if (status == HM_OK && run.write.changes_count) {
+        struct hm_module_write view = hm_consul_keys_module_write(&run.write);
         *write = hm_module_write(ctx, &view, hm_module_now(ctx) + HM_HTTP_WAIT_MS);
     }
-    return status;
-}
-
-enum hm_status hm_key_request_run(struct hm_module_ctx *ctx, struct hm_http_call *call,
-                                  struct hm_buf *output, uint64_t *write)
-{
-    struct run run = {hm_module_records(ctx), call->own, call->grant, .output = output};
-    enum hm_status status = run_request(ctx, call, &run, write);
-    hm_arena_fini(&run.arena);
     return status;
 }

@@ -233,8 +233,7 @@ static bool includes_event(const struct hm_http_event_stream *stream,
         return false;
     }
     if (stream->prefix &&
-        !hm_bytes_has_prefix((struct hm_bytes){event->frame.data, event->frame.size},
-                             hm_bytes_of_text(stream->prefix))) {
+        !hm_bytes_has_prefix(hm_buf_view(&event->frame), hm_bytes_of_text(stream->prefix))) {
         return false;
     }
     return stream->service == 0 || HM_FIND(event->services, event->service_count, service,
@@ -259,7 +258,7 @@ static bool can_resume(struct hm_http_event_stream *stream)
 static size_t write_note(struct hm_http_event_stream *stream, char *out, size_t capacity)
 {
     size_t left = stream->note.size - stream->note_sent;
-    size_t size = left < capacity ? left : capacity;
+    size_t size = hm_min(left, capacity);
     if (size) {
         memcpy(out, stream->note.data + stream->note_sent, size);
     }
@@ -294,7 +293,7 @@ static size_t write_events(struct hm_http_event_stream *stream, char *out, size_
     while (stream->next < feed->next && size < capacity) {
         const struct hm_http_event *event = event_at(feed, stream->next);
         size_t left = includes_event(stream, event) ? event->frame.size - stream->offset : 0;
-        size_t part = left < capacity - size ? left : capacity - size;
+        size_t part = hm_min(left, capacity - size);
         if (part) {
             memcpy(out + size, event->frame.data + stream->offset, part);
         }
