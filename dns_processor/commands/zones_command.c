@@ -27,8 +27,7 @@ static void print_zone_servers(struct hm_cli *cli, const struct hm_dns_list_zone
     if (zone->more) {
         hm_buf_printf(&text, " and %u others", zone->more);
     }
-    hm_cli_cell(cli, "%.*s", text.size ? (int)text.size : 6,
-                text.size ? (const char *)text.data : "none");
+    hm_cli_cell(cli, "%s", text.size ? hm_buf_text(&text) : "none");
 }
 
 /* ---- transfers ---- */

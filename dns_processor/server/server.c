@@ -91,8 +91,8 @@ static void add_listener(struct hm_dns_server *server, const struct listener *li
     server->known = false;
 }
 
-static enum hm_status open_address(struct hm_dns_server *server, const struct hm_addr *addr,
-                                   struct hm_buf *error)
+enum hm_status hm_dns_server_open(struct hm_dns_server *server, const struct hm_addr *addr,
+                                  struct hm_buf *error)
 {
     struct listener listener = {.tcp = -1};
     int code = 0;
@@ -247,12 +247,6 @@ enum hm_status hm_dns_server_release(struct hm_dns_server *server, struct hm_buf
     return hm_dns_server_run(server, error);
 }
 
-enum hm_status hm_dns_server_open(struct hm_dns_server *server, const struct hm_addr *addr,
-                                  struct hm_buf *error)
-{
-    return open_address(server, addr, error);
-}
-
 void hm_dns_server_close(struct hm_dns_server *server, size_t i)
 {
     HM_ASSERT(i < server->listener_count);
@@ -275,7 +269,7 @@ enum hm_status hm_dns_server_start(const struct hm_dns_server_config *config, st
         status = HM_IO;
     }
     for (size_t i = 0; i < config->listen_count && status == HM_OK; i++) {
-        status = open_address(server, &config->listen[i], error);
+        status = hm_dns_server_open(server, &config->listen[i], error);
     }
     if (status == HM_OK) {
         status = hm_dns_server_run(server, error);

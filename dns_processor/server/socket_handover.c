@@ -70,8 +70,7 @@ static bool matches_listen_address(const char *socket_name, const struct hm_addr
                                    size_t count)
 {
     char name[NAME_BYTES];
-    size_t i = 0;
-    for (; i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         name_of(&addresses[i], name);
         if (strcmp(socket_name, name) == 0) {
             return true;

@@ -304,9 +304,7 @@ void hm_dns_tcp_send(struct hm_dns_tcp *tcp, const struct hm_dns_return_path *to
     uint64_t one = 1;
     hm_dns_put16(length, (uint16_t)message.size);
     pthread_mutex_lock(&tcp->delayed_lock);
-    tcp->delayed_answers =
-        hm_grow(tcp->delayed_answers, tcp->delayed_count, sizeof *tcp->delayed_answers);
-    struct hm_dns_tcp_delayed_answer *late = &tcp->delayed_answers[tcp->delayed_count++];
+    struct hm_dns_tcp_delayed_answer *late = &HM_APPEND(tcp->delayed_answers, tcp->delayed_count);
     *late = (struct hm_dns_tcp_delayed_answer){.slot = to->slot, .connection = to->connection};
     hm_buf_append(&late->message, length, sizeof length);
     hm_buf_append(&late->message, message.data, message.size);

@@ -9,7 +9,9 @@ static uint8_t to_lower(uint8_t byte)
     return byte >= 'A' && byte <= 'Z' ? (uint8_t)(byte + ('a' - 'A')) : byte;
 }
 
-int hm_dns_read_character(const char **at)
+/* Parses one character of a name, or an escape, `\DDD` or `\X` (RFC 1035, section 5.1),
+ * and advances `at`. Returns -1 if the escape is invalid. */
+static int read_character(const char **at)
 {
     const char *text = *at;
     if (text[0] != '\\') {
@@ -42,7 +44,7 @@ enum hm_status hm_dns_name_parse(const char *text, struct hm_dns_name *out)
     while (*at != '\0') {
         size_t length = 0;
         while (*at != '\0' && *at != '.') {
-            int character = hm_dns_read_character(&at);
+            int character = read_character(&at);
             /* There must be space for the length, this character and the root label. */
             if (character < 0 || length == HM_DNS_LABEL_MAX ||
                 size + 1 + length + 1 >= HM_DNS_NAME_MAX) {

@@ -28,10 +28,6 @@ HM_MUST_USE enum hm_status hm_dns_name_parse_below(const char *text,
 HM_MUST_USE enum hm_status hm_dns_name_parse_in(const char *text, const struct hm_dns_name *origin,
                                                 struct hm_dns_name *out);
 
-/* Parses one character of a name or text, or an escape, `\DDD` or `\X` (RFC 1035, section 5.1),
- * and advances `at`. Returns -1 if the escape is invalid. */
-int hm_dns_read_character(const char **at);
-
 /* Formats a name without its final dot ("." for the root), escaped. Returns `text`. */
 #define HM_DNS_NAME_TEXT_BYTES 1024
 const char *hm_dns_name_format(const struct hm_dns_name *name, char text[HM_DNS_NAME_TEXT_BYTES]);

@@ -136,7 +136,6 @@ static void check_listed_servers(struct hm_doctor *doctor)
 static void check_forwarding(struct hm_doctor *doctor, const struct hm_conf_node *section)
 {
     const char *zones[ZONES_MAX];
-    const char *unknown = NULL;
     size_t count = 0;
     struct hm_local_resolver resolver;
     struct hm_addr server = find_server(doctor, section);
@@ -153,20 +152,18 @@ static void check_forwarding(struct hm_doctor *doctor, const struct hm_conf_node
     if (zone) {
         hm_doctor_skip(doctor, "the resolver was tested only with the first %d zones", ZONES_MAX);
     }
-    for (size_t i = 0; i < count && !unknown; i++) {
-        bool knows = hm_dns_probe_zone(&resolver.server, zones[i], QUERY_MS) &&
-                     reaches_zone(&resolver.server, zones[i]) &&
-                     !drops_addresses(doctor, &resolver.server, zones[i], &server);
-        unknown = knows ? NULL : zones[i];
-    }
+    const char **unknown = HM_FIND(zones, count, name,
+                                   !hm_dns_probe_zone(&resolver.server, *name, QUERY_MS) ||
+                                       !reaches_zone(&resolver.server, *name) ||
+                                       drops_addresses(doctor, &resolver.server, *name, &server));
     if (unknown && !way->file) {
-        note_remote_resolver(doctor, &resolver.server, unknown, &server);
-    } else if (unknown && way->file) {
+        note_remote_resolver(doctor, &resolver.server, *unknown, &server);
+    } else if (unknown) {
         hm_doctor_problem(
             doctor,
             "this machine's resolver (%s) does not forward zone %s, or filters out its "
             "private addresses",
-            way->name, unknown);
+            way->name, *unknown);
         fix_resolver(doctor, resolver.kind, zones, count, &server);
     }
 }

@@ -235,6 +235,10 @@ static void write_state(struct hm_dns *dns, const char *zone, const struct hm_dn
     hm_ms until = dns->signing_keys->request_deadline ? dns->signing_keys->request_deadline
                                                       : hm_module_now(dns->ctx) + WRITE_MS;
     dns->signing_keys->write = hm_module_write(dns->ctx, &write, until);
+    if (key) { /* logged once the write is committed */
+        hm_buf_clear(&dns->signing_keys->new_key);
+        hm_buf_printf(&dns->signing_keys->new_key, "zone=%s key=%u", zone, key->tag);
+    }
 }
 
 /* Returns true if the state of a zone has this key, "ZONE KEY". */
@@ -269,13 +273,6 @@ static void remove_unused(struct hm_dns *dns)
     }
 }
 
-/* Records a new key, to be logged once the write is committed. */
-static void note_new_key(struct hm_dns *dns, const char *zone, const struct hm_dnssec_key *key)
-{
-    hm_buf_clear(&dns->signing_keys->new_key);
-    hm_buf_printf(&dns->signing_keys->new_key, "zone=%s key=%u", zone, key->tag);
-}
-
 /* Creates the first key of a zone, or starts a rollover if there is a state. Returns false if a
  * rollover is in progress, or this machine cannot create such a key. */
 static bool add_key(struct hm_dns *dns, const char *zone, const struct hm_dnssec_state *before)
@@ -294,7 +291,6 @@ static bool add_key(struct hm_dns *dns, const char *zone, const struct hm_dnssec
     bool adds = !before || hm_dnssec_begin(&state, public_key, local_seconds());
     if (adds) {
         write_state(dns, zone, &state, &key, made);
-        note_new_key(dns, zone, &key);
     }
     hm_wipe(secret, sizeof secret);
     hm_wipe(&key, sizeof key);
@@ -546,7 +542,6 @@ static const char *import_key(struct hm_dns *dns, const char *zone, struct hm_by
         struct hm_dnssec_state state =
             hm_dnssec_state_new(algorithm, public_of(&key).data, local_seconds());
         write_state(dns, zone, &state, &key, secret);
-        note_new_key(dns, zone, &key);
     }
     hm_wipe(&key, sizeof key);
     return refused;

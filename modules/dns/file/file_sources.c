@@ -242,17 +242,15 @@ static bool has_forged_blocks(const struct hm_records *records, const struct sou
  * blocks. */
 static bool add_missing(struct plan *plan, const struct source *source)
 {
-    for (size_t i = 0; i < source->blocks.count; i++) {
-        struct hm_bytes key = hm_dns_block_key(
-            &plan->arena, source->zone, source->option.generation, source->blocks.items[i].first);
-        if (!has_value(hm_dns_record_find(plan->records, HM_DNS_SCOPE_FILES, key),
-                       source->blocks.items[i].value)) {
+    HM_EACH(source->blocks.items, source->blocks.count, block) {
+        struct hm_bytes key =
+            hm_dns_block_key(&plan->arena, source->zone, source->option.generation, block->first);
+        if (!has_value(hm_dns_record_find(plan->records, HM_DNS_SCOPE_FILES, key), block->value)) {
             if (plan->bytes >= BYTES_PER_WRITE) {
                 return false;
             }
-            hm_dns_write_change(&plan->write, HM_DNS_SCOPE_FILES, key, true,
-                                source->blocks.items[i].value);
-            plan->bytes += source->blocks.items[i].value.size;
+            hm_dns_write_change(&plan->write, HM_DNS_SCOPE_FILES, key, true, block->value);
+            plan->bytes += block->value.size;
         }
     }
     return true;

@@ -282,7 +282,7 @@ struct hm_dns_image *hm_dns_image_read(const struct hm_dns_name *zone, struct hm
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_reader in = hm_reader_of(bytes);
-    struct hm_dns_image_name *names = NULL;
+    HM_AUTO_FREE struct hm_dns_image_name *names = NULL;
     size_t count = 0;
     uint32_t ttl = (uint32_t)hm_wire_get_at_most(&in, UINT32_MAX);
     struct hm_bytes soa = hm_dns_static_get(&in, &arena, HM_DNS_SOA);
@@ -292,7 +292,6 @@ struct hm_dns_image *hm_dns_image_read(const struct hm_dns_name *zone, struct hm
     }
     struct hm_dns_image *image =
         in.bad ? NULL : hm_dns_image_make(zone, NULL, soa, ttl, names, count);
-    hm_free(names);
     if (image &&
         (hm_reader_left(&in) || !hm_dns_image_find_set(hm_dns_image_top(image), HM_DNS_NS))) {
         hm_dns_image_release(image);

@@ -737,11 +737,10 @@ static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
     if (hm_dns_change_in_scope(note, HM_DNS_SCOPE_OPTIONS)) {
         follow_settings(dns);
     }
-    for (size_t i = 0;
-         note->kind == HM_CHANGE_RECORD && hm_name_is(&note->scope, HM_DNS_SCOPE_KEYS) &&
-         i < dns->secondary_zones->count;
-         i++) {
-        struct zone *zone = &dns->secondary_zones->zones[i];
+    if (note->kind != HM_CHANGE_RECORD || !hm_name_is(&note->scope, HM_DNS_SCOPE_KEYS)) {
+        return;
+    }
+    HM_EACH(dns->secondary_zones->zones, dns->secondary_zones->count, zone) {
         /* The refresh may have failed because the key was missing. */
         if (zone->failures && primaries_of(zone).key.size) {
             zone->refresh_at = hm_module_now(dns->ctx);

@@ -232,16 +232,16 @@ static bool find_versions(const struct hm_dns_outgoing_transfers *transfers,
     }
     if (query->type == HM_DNS_IXFR) {
         /* The secondary may have a newer version from another node. */
-        bool has_it = !hm_dns_serial_before(query->serial, hm_dns_image_serial(image));
-        *result = has_it ? RESULT_UNCHANGED : RESULT_IXFR;
-        if (!has_it && hm_dns_committed_versions(committed, &query->name, query->serial, out)) {
+        if (!hm_dns_serial_before(query->serial, hm_dns_image_serial(image))) {
+            *result = RESULT_UNCHANGED;
+        } else if (hm_dns_committed_versions(committed, &query->name, query->serial, out)) {
             if (!hm_dns_transfer_is_longer(out->images, out->count)) {
+                *result = RESULT_IXFR;
                 hm_dns_image_release(image);
                 return true;
             }
             hm_dns_versions_release(out);
         }
-        *result = has_it ? RESULT_UNCHANGED : RESULT_AXFR;
     }
     out->images = hm_alloc(1, sizeof *out->images);
     out->images[0] = image;
@@ -350,18 +350,14 @@ static void watch_refusals(struct hm_module_ctx *ctx, void *)
 static void note_refused(struct hm_dns_outgoing_transfers *transfers,
                          const struct hm_dns_client *client, const struct hm_dns_name *apex)
 {
-    size_t i = 0;
     HM_SCOPED_LOCK(&transfers->lock);
     const struct zone *zone = find_open(transfers, apex);
     const struct refused_transfer refused = {*apex, client->addr, explain_refusal(zone, client)};
-    while (i < transfers->refused_count &&
-           !(hm_addr_same_ip(&transfers->refused[i].client, &refused.client) &&
-             hm_dns_name_equal(&transfers->refused[i].zone, apex) &&
-             transfers->refused[i].why == refused.why)) {
-        i++;
-    }
-    if ((zone || client->tsig) && i == transfers->refused_count &&
-        i < transfers->logged_count + LOGGED_MAX) {
+    bool is_known = HM_FIND(transfers->refused, transfers->refused_count, one,
+                            hm_addr_same_ip(&one->client, &refused.client) &&
+                                hm_dns_name_equal(&one->zone, apex) && one->why == refused.why);
+    size_t i = transfers->refused_count;
+    if ((zone || client->tsig) && !is_known && i < transfers->logged_count + LOGGED_MAX) {
         if (i == REFUSED_MAX) { /* the table is full: reset it */
             i = transfers->logged_count = 0;
         }
@@ -417,8 +413,13 @@ static struct zone *find_zone(const struct hm_dns *dns, const char *name)
     return at == HM_INDEX_END ? NULL : &transfers->zones[at];
 }
 
-static struct zone *add_zone(struct hm_dns_outgoing_transfers *transfers, const char *name)
+static struct zone *find_or_add_zone(struct hm_dns *dns, const char *name)
 {
+    struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
+    struct zone *known = find_zone(dns, name);
+    if (known) {
+        return known;
+    }
     hm_index_add(&transfers->by_name, hm_hash(0, hm_bytes_of_text(name)),
                  (uint32_t)transfers->zone_count);
     HM_APPEND(transfers->zones, transfers->zone_count) = (struct zone){.name = hm_copy_text(name)};
@@ -454,14 +455,11 @@ static void follow_settings(struct hm_dns *dns)
     }
     for (size_t i = 0; i < dns->zones.count; i++) {
         const char *name = dns->zones.items[i].name;
-        struct zone *zone = find_zone(dns, name);
+        struct zone *zone = find_or_add_zone(dns, name);
         struct hm_bytes value = {0};
         struct hm_bytes more = {0};
         bool is_set = hm_dns_zone_option(records, name, HM_DNS_OPTION_TRANSFER, &value);
         (void)hm_dns_zone_option(records, name, HM_DNS_OPTION_TRANSFER_KEYS, &more);
-        if (!zone) {
-            zone = add_zone(transfers, name);
-        }
         follow_setting(zone, is_set, value, more);
         transfers->is_watched = transfers->is_watched || zone->is_open;
     }
@@ -496,10 +494,7 @@ static void add_apex(struct hm_dns *dns, const char *name, const struct hm_dns_i
     struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
     const struct hm_dns_name *apex = hm_dns_image_apex(image);
     HM_SCOPED_LOCK(&transfers->lock);
-    struct zone *zone = find_zone(dns, name);
-    if (!zone) {
-        zone = add_zone(transfers, name);
-    }
+    struct zone *zone = find_or_add_zone(dns, name);
     struct apex_owner *owned = find_owned(transfers, apex);
     if (!owned) {
         hm_index_add(&transfers->by_apex, hm_dns_apex_hash(apex), (uint32_t)transfers->owned_count);

@@ -234,7 +234,7 @@ const struct hm_cli_command hm_dns_command_key_list = {
 };
 
 /* Key syntax in the configuration files of other DNS servers. */
-static const struct {
+static const struct key_format {
     const char *server;
     const char *first; /* first line of a key definition; NULL: none */
     const char *name;
@@ -247,23 +247,21 @@ static const struct {
     {"nsd", "key:", "    name: \"%s\"", "    algorithm: %s", "    secret: \"%s\"", NULL},
 };
 
-#define FORMATS HM_COUNT(formats)
-
-static void print_key(struct hm_cli *cli, size_t format, const char *name,
+static void print_key(struct hm_cli *cli, const struct key_format *format, const char *name,
                       const struct hm_dns_key_item *item)
 {
     char secret[SECRET_TEXT];
     const char *algorithm = hm_dns_tsig_algorithm_text(item->algorithm);
     sodium_bin2base64(secret, sizeof secret, item->secret.data, item->secret.size,
                       sodium_base64_VARIANT_ORIGINAL);
-    if (formats[format].first) {
-        hm_cli_print(cli, "%s", formats[format].first);
+    if (format->first) {
+        hm_cli_print(cli, "%s", format->first);
     }
-    hm_cli_print(cli, formats[format].name, name);
-    hm_cli_print(cli, formats[format].algorithm, algorithm);
-    hm_cli_print(cli, formats[format].secret, secret);
-    if (formats[format].last) {
-        hm_cli_print(cli, "%s", formats[format].last);
+    hm_cli_print(cli, format->name, name);
+    hm_cli_print(cli, format->algorithm, algorithm);
+    hm_cli_print(cli, format->secret, secret);
+    if (format->last) {
+        hm_cli_print(cli, "%s", format->last);
     }
     hm_dns_command_json(
         cli, NULL,
@@ -319,11 +317,10 @@ static int run_export(struct hm_cli *cli)
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_key_item *item;
     const char *server = hm_cli_option(cli, KEY_FOR);
-    size_t chosen = 0;
-    while (server && chosen < FORMATS && strcmp(server, formats[chosen].server) != 0) {
-        chosen++;
-    }
-    if (chosen == FORMATS) {
+    const struct key_format *chosen =
+        server ? HM_FIND(formats, HM_COUNT(formats), one, strcmp(server, one->server) == 0)
+               : &formats[0];
+    if (!chosen) {
         return hm_cli_usage_error(cli, "invalid server type '%s': expected bind, knot or nsd",
                                   server);
     }

@@ -306,21 +306,20 @@ static enum hm_dns_update_result evaluate_update(struct hm_dns *dns, struct upda
     } else if (!hm_dns_grants_have_key(&zone->settings.grants, &update->tsig.key.name)) {
         hm_buf_append_text(&why, "the key is not listed in the zone's `update` setting");
         *rcode = HM_DNS_REFUSED;
-    } else if (*rcode == HM_DNS_NOERROR &&
-               refers_to_hidden(dns, update, &zone->settings.grants, &read, &why)) {
+    } else if (*rcode != HM_DNS_NOERROR) {
+        /* An invalid update: respond with the parser's code. */
+    } else if (refers_to_hidden(dns, update, &zone->settings.grants, &read, &why)) {
         *rcode = HM_DNS_REFUSED;
-    } else if (*rcode == HM_DNS_NOERROR &&
-               hm_dns_signature_find(hm_module_records(dns->ctx), &update->tsig, rcode)) {
+    } else if (hm_dns_signature_find(hm_module_records(dns->ctx), &update->tsig, rcode)) {
         /* A replay or retransmission: repeat the first response. */
-    } else if (*rcode == HM_DNS_NOERROR &&
-               !hm_dns_signatures_have_room(&updates->signatures, &update->tsig)) {
+    } else if (!hm_dns_signatures_have_room(&updates->signatures, &update->tsig)) {
         result = HM_DNS_UPDATE_LATER;
-    } else if (*rcode == HM_DNS_NOERROR && zone->is_busy) {
+    } else if (zone->is_busy) {
         updates->next_check_at = hm_module_now(dns->ctx) + BUSY_MS;
         result = HM_DNS_UPDATE_LATER;
-    } else if (*rcode == HM_DNS_NOERROR && !zone->settings.image) {
+    } else if (!zone->settings.image) {
         *rcode = HM_DNS_SERVFAIL;
-    } else if (*rcode == HM_DNS_NOERROR) {
+    } else {
         result = hm_dns_update_batch_add(&updates->batch, dns, &zone->settings,
                                          &update->tsig.key.name, &read, rcode, &why);
         if (result == HM_DNS_UPDATE_DECIDED && is_answer_of_zone(*rcode)) {
