@@ -156,15 +156,14 @@ static bool retry_at_new_address(struct hm_module_ctx *ctx, const struct hm_dc_r
     return is_retried;
 }
 
-static uint64_t add_site(struct hm_module_ctx *ctx, uint64_t token, const char *text,
-                         enum hm_status *status, struct hm_buf *why)
+static uint64_t add_site(struct hm_module_ctx *ctx, uint64_t token, struct hm_dc_draft *draft,
+                         const char *text, enum hm_status *status, struct hm_buf *why)
 {
     char word[3][HM_NAME_MAX + 1] = {"", "", ""};
     struct hm_addr addrs[1 + HM_DC_ADDRS_MAX] = {{0}};
     struct hm_dc_site added = {.addrs = addrs, .addrs_count = 1};
     struct hm_dc_site self = {.addrs = addrs + 1};
-    HM_LOCAL(hm_dc_draft, draft);
-    struct hm_dc_record *own = hm_dc_load(ctx, &draft);
+    struct hm_dc_record *own = &draft->record;
     unsigned port = 0;
     int words = sscanf(text, "%63s %63[^, ],%63[^, ],%5u", word[2], word[0], word[1], &port);
     added.name = hm_name_of(word[0]);
@@ -197,17 +196,16 @@ static uint64_t add_site(struct hm_module_ctx *ctx, uint64_t token, const char *
         memcpy(&own->list.federation, node.bytes, sizeof own->list.federation);
         own->list.federation += hm_module_index(ctx);
     }
-    return begin_plan(ctx, token, &draft, &(struct hm_dc_change){.add = &added}, why);
+    return begin_plan(ctx, token, draft, &(struct hm_dc_change){.add = &added}, why);
 }
 
 /* Parses "1 NAME .." (--lost) or "0 NAME ..". Without names this DC leaves; with --lost, it
  * treats all other DCs as lost. */
-static uint64_t remove_sites(struct hm_module_ctx *ctx, uint64_t token, const char *text,
-                             struct hm_buf *why)
+static uint64_t remove_sites(struct hm_module_ctx *ctx, uint64_t token, struct hm_dc_draft *draft,
+                             const char *text, struct hm_buf *why)
 {
     struct hm_name gone[HM_DC_SITES_MAX];
-    HM_LOCAL(hm_dc_draft, draft);
-    const struct hm_dc_record *own = hm_dc_load(ctx, &draft);
+    const struct hm_dc_record *own = &draft->record;
     struct hm_dc_change change = {.gone = gone, .lost = *text == '1'};
     char word[HM_NAME_MAX + 1];
     int size;
@@ -233,7 +231,7 @@ static uint64_t remove_sites(struct hm_module_ctx *ctx, uint64_t token, const ch
     } else if (change.gone_count == 0) {
         gone[change.gone_count++] = own->list.federation ? own->name : hm_name_of("this cluster");
     }
-    return begin_plan(ctx, token, &draft, &change, why);
+    return begin_plan(ctx, token, draft, &change, why);
 }
 
 /* Returns true, with an error in `why`, if the state of this DC forbids a GIP or drain command. */
@@ -269,9 +267,9 @@ void hm_dc_apply_command(struct hm_module_ctx *ctx, uint64_t token, uint32_t com
     enum hm_status status = HM_DENIED; /* the reply's status if no write is started */
     snprintf(text, sizeof text, "%.*s", HM_TEXT(body));
     if (command == HM_DC_ADD) {
-        write = add_site(ctx, token, hm_dc_lowercase_name(text), &status, &why);
+        write = add_site(ctx, token, &draft, hm_dc_lowercase_name(text), &status, &why);
     } else if (command == HM_DC_REMOVE) {
-        write = remove_sites(ctx, token, hm_dc_lowercase_name(text), &why);
+        write = remove_sites(ctx, token, &draft, hm_dc_lowercase_name(text), &why);
     } else if (!state_forbids(&draft, command, text, &why)) {
         write = hm_gips_command(ctx, command, text, &why);
     }

@@ -185,21 +185,24 @@ static bool is_foreign_confirmation(const struct hm_dc_job *job, const struct hm
 
 void hm_dc_on_peer_reply(struct hm_module_ctx *ctx, uint64_t number, const struct hm_reply *reply)
 {
-    struct hm_dc_job *job = hm_dc_find_job(hm_module_state(ctx), false, number);
+    struct hm_dc *dc = hm_module_state(ctx);
+    struct hm_dc_job *job = hm_dc_find_job(dc, false, number);
+    if (!job) {
+        return;
+    }
     HM_LOCAL(hm_arena, arena);
     struct hm_dc_reply decoded;
     const struct hm_reply misdirected = {.status = HM_WRONG_CLUSTER};
-    if (job && is_foreign_confirmation(job, reply)) {
+    if (is_foreign_confirmation(job, reply)) {
         reply = &misdirected;
     }
     bool has_valid_reply = hm_dc_reply_decode(reply->body, &arena, &decoded);
-    if (job && job->kind == HM_DC_OFFERS) {
+    if (job->kind == HM_DC_OFFERS) {
         has_valid_reply = has_valid_reply && reply->status == HM_OK;
-        hm_dc_find_peer(hm_module_state(ctx), &job->to)->confirmed =
-            has_valid_reply ? job->change : 0;
+        hm_dc_find_peer(dc, &job->to)->confirmed = has_valid_reply ? job->change : 0;
     }
-    if (job && !has_valid_reply) {
-        struct hm_dc_peer *site = hm_dc_find_peer(hm_module_state(ctx), &job->to);
+    if (!has_valid_reply) {
+        struct hm_dc_peer *site = hm_dc_find_peer(dc, &job->to);
         uint32_t count = hm_max(job->addrs_count, 1u);
         if (job->kind == HM_DC_OFFERS) {
             site->offers_skip = (job->at + 1 + count - site->at % count) % count;
@@ -215,9 +218,9 @@ void hm_dc_on_peer_reply(struct hm_module_ctx *ctx, uint64_t number, const struc
             site->wrong_addr = job->addrs[job->at];
         }
     }
-    if (job && !has_valid_reply && ++job->attempts < job->addrs_count) {
+    if (!has_valid_reply && ++job->attempts < job->addrs_count) {
         hm_dc_send_job(ctx, job);
-    } else if (job) {
+    } else {
         HM_LOCAL(hm_dc_job, done);
         done = *job;
         *job = (struct hm_dc_job){0};
