@@ -205,7 +205,7 @@ void hm_store_replica_set_list(struct hm_store_replica *replica, uint64_t list,
     }
 }
 
-/* Reads a row, and stores the highest timestamp that it ever had in `*time`. */
+/* Reads a row, and stores the highest timestamp that it ever had in `*time`, unless NULL. */
 static struct hm_store_row load_row(struct hm_store_replica *replica, struct hm_bytes key,
                                     uint64_t *time, struct hm_arena *arena)
 {
@@ -214,7 +214,9 @@ static struct hm_store_row load_row(struct hm_store_replica *replica, struct hm_
         hm_store_sql(&replica->file, "SELECT cells, time FROM kept WHERE key = ?", "t", key);
     if (hm_store_step(&replica->file, statement)) {
         row = hm_store_read_row(&replica->file, statement, arena);
-        *time = (uint64_t)sqlite3_column_int64(statement, 1);
+        if (time) {
+            *time = (uint64_t)sqlite3_column_int64(statement, 1);
+        }
         sqlite3_reset(statement);
     }
     return row;
@@ -324,12 +326,11 @@ static uint64_t end_of_row(const struct hm_store_replica *replica, const struct 
 static bool write_row(struct hm_store_replica *replica, uint64_t now_ms,
                       const struct hm_store_change *change, struct hm_store_row *changes)
 {
-    uint64_t unused;
     uint64_t time = next_timestamp(replica, now_ms);
     uint64_t row_time = time;
     if (change->what == HM_STORE_PATCH || change->what == ROW_HAS_ENDED) {
         HM_LOCAL(hm_arena, arena);
-        struct hm_store_row row = load_row(replica, changes->key, &unused, &arena);
+        struct hm_store_row row = load_row(replica, changes->key, NULL, &arena);
         if (hm_row_ends_ms(&row) > (int64_t)now_ms) {
             row_time = row.cells[0].row;
             changes->cells++; /* skip cell 0, the row's head */
@@ -464,9 +465,8 @@ void hm_store_replica_find_bases(struct hm_store_replica *replica,
             hm_write_bases_add(bases, writer, hm_vector_known(&replica->vector, writer));
             continue;
         }
-        uint64_t unused;
         HM_LOCAL(hm_arena, arena);
-        struct hm_store_row row = load_row(replica, change->key, &unused, &arena);
+        struct hm_store_row row = load_row(replica, change->key, NULL, &arena);
         HM_EACH(row.cells, row.cells_count, cell) {
             if (cell->name.size == 0 || hm_bytes_equal(cell->name, hm_bytes_of_text("\"until\""))) {
                 hm_write_bases_add(bases, cell->writer, cell->time);
@@ -537,7 +537,6 @@ static bool apply_row_changes(struct hm_store_replica *replica, uint64_t now_ms,
                               const struct hm_store_row *row)
 {
     const uint64_t step = UINT64_C(1) << UNKNOWN_ROW_BITS;
-    uint64_t unused;
     struct hm_store_row own = {0};
     struct hm_store_row new = hm_row_missing_cells(row, &replica->vector, &replica->arena);
     if (new.cells_count == 0 || !hm_row_is_valid(&new)) {
@@ -545,7 +544,7 @@ static bool apply_row_changes(struct hm_store_replica *replica, uint64_t now_ms,
     }
     /* The row was created by a patch. During a resync there are no local writes to carry over. */
     if (replica->vector.writer && new.cells[0].name.size == 0 && new.cells[0].row % step == 1) {
-        own = load_row(replica, new.key, &unused, &replica->arena);
+        own = load_row(replica, new.key, NULL, &replica->arena);
     }
     if (!merge_row(replica, &new, false)) {
         return false;
@@ -576,9 +575,8 @@ static bool lacks_covered_change(struct hm_store_replica *replica,
     if (!HM_FIND(changes->cells, changes->cells_count, cell, cell->time <= known)) {
         return false;
     }
-    uint64_t unused;
     HM_LOCAL(hm_arena, arena);
-    struct hm_store_row row = load_row(replica, changes->key, &unused, &arena);
+    struct hm_store_row row = load_row(replica, changes->key, NULL, &arena);
     return HM_FIND(changes->cells, changes->cells_count, cell,
                    cell->time <= known && !hm_row_includes(&row, cell));
 }
