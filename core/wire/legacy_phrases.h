@@ -3,7 +3,8 @@
  * tests/unit/wire/test_legacy_phrases.c pins them.
  *
  * The producer of a text uses the macro. One decoder turns the phrase into a code where the text
- * arrives, and all other logic reads the code. A new decision needs a code, not a phrase. */
+ * arrives, and all other logic reads the code. A new decision needs a code, not a phrase. The store
+ * uses only the public API, and repeats its phrases; test_script_phrases.py compares the copies. */
 #pragma once
 
 #include "core/base/bytes.h"
