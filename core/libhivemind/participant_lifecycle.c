@@ -364,12 +364,10 @@ enum hm_status hivemind_open(struct hivemind_server *server,
     }
     if (server->started) {
         status = embed_begin(participant);
-    }
-    if (status != HM_OK) {
-        embed_participant_free(participant);
-        return status;
-    }
-    if (server->started) {
+        if (status != HM_OK) {
+            embed_participant_free(participant);
+            return status;
+        }
         embed_free_initial_snapshot(participant);
     }
     server->participants[server->participant_count++] = participant;

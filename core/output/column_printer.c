@@ -239,7 +239,7 @@ static void put_row(const struct hm_column *columns, const void *row, struct hm_
 
 static bool has_headings(const struct hm_column *columns)
 {
-    while ((columns->key || columns->heading) && !columns->heading) {
+    while (columns->key && !columns->heading) {
         columns++;
     }
     return columns->heading;

@@ -294,13 +294,10 @@ static void visit_host(void *context, const struct hm_module_committed_host *hos
             pool->seen.number = hm_max(pool->seen.number, number);
             matters = true;
         }
-        bool serves = false;
-        bool has_service = false;
-        for (uint32_t j = 0; j < host->instance_count; j++) {
-            bool is_pool_service = hm_name_equal_nocase(host->instances[j].service, &pool->service);
-            has_service |= is_pool_service;
-            serves |= is_pool_service && host->instances[j].served;
-        }
+        bool has_service = HM_FIND(host->instances, host->instance_count, one,
+                                   hm_name_equal_nocase(one->service, &pool->service));
+        bool serves = HM_FIND(host->instances, host->instance_count, one,
+                              one->served && hm_name_equal_nocase(one->service, &pool->service));
         struct known_host *known = find_known(pool, &host->id, has_service, all->evaluated_at);
         if (known) {
             known->seen_at = all->evaluated_at;
@@ -310,18 +307,17 @@ static void visit_host(void *context, const struct hm_module_committed_host *hos
         }
         bool is_named = HM_FIND(pool->order.hosts, pool->order.hosts_count, one,
                                 hm_name_equal(one, host->name));
+        bool is_to_stop = is_named && pool->order.stop;
         matters |= known || is_named;
-        if (is_named && pool->order.stop && !is_protected(hm_module_find_member(ctx, &host->id))) {
+        if (is_to_stop && !is_protected(hm_module_find_member(ctx, &host->id))) {
             pool->seen.target = host->id;
             pool->seen.target_serves = serves;
         }
         if (serves) {
             HM_APPEND(pool->serving, pool->seen.live) = *host->name;
             pool->seen.is_new |= !is_named;
-        } else if (known && !(is_named && pool->order.stop)) {
-            if (all->evaluated_at < known->served_at + ABSENT_MS) {
-                pool->seen.absent++;
-            }
+        } else if (known && !is_to_stop && all->evaluated_at < known->served_at + ABSENT_MS) {
+            pool->seen.absent++;
         }
         if (serves && all->polled_at == all->evaluated_at) {
             HM_APPEND(all->queries, all->query_count) =

@@ -107,32 +107,31 @@ static void send_list(struct reader *reader)
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, bytes);
     struct hm_message reply;
-    struct hm_containers all = {.engine = hm_bytes_of_text(reader->name)};
-    struct hm_containers *list = &all;
+    struct hm_containers list = {.engine = hm_bytes_of_text(reader->name)};
     hm_ms now = hm_now_ms();
     bool waits = false;
     unsigned silent_s = (unsigned)((now - reader->answered_at) / 10000 * 10);
     char silence[200];
-    list->services =
-        hm_arena_alloc(&arena, reader->count * HM_LABELS_MAX + 1, sizeof *list->services);
+    list.services =
+        hm_arena_alloc(&arena, reader->count * HM_LABELS_MAX + 1, sizeof *list.services);
     if (silent_s >= 20) {
         snprintf(silence, sizeof silence,
                  "no container list for %u s, so only known containers are served; check the "
                  "engine's log or, if it was uninstalled, see `hivemind help containers`",
                  silent_s);
-        list->services[list->services_count++] = (struct hm_container_service){
+        list.services[list.services_count++] = (struct hm_container_service){
             .container = hm_bytes_of_text("engine"), .why = hm_bytes_of_text(silence)};
     }
     /* Each port check makes the kernel scan its connection table, which takes milliseconds. */
     hm_ms open_ms = HM_SUM(reader->items, reader->count, one, (*one)->process >= 0) /
                     PORTS_PER_PROBE * PROBE_MS;
     for (size_t i = 0; i < reader->count; i++) {
-        waits = hm_container_list(reader->items[i], now, open_ms, &arena, list) || waits;
+        waits = hm_container_list(reader->items[i], now, open_ms, &arena, &list) || waits;
     }
     reader->probe_ms = waits ? hm_min(2 * reader->probe_ms, PROBE_MS) : PROBE_MS;
     reader->probe_at = now + reader->probe_ms;
-    enforce_limits(list, &arena);
-    hm_containers_encode(list, &bytes);
+    enforce_limits(&list, &arena);
+    hm_containers_encode(&list, &bytes);
     struct hm_message message = HM_MSG(host_extension_request, .body = hm_buf_view(&bytes));
     if (reader->is_complete && (now >= reader->sent_at + LIST_MS ||
                                 !hm_bytes_equal(hm_buf_view(&bytes), hm_buf_view(&reader->sent)))) {

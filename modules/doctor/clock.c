@@ -26,13 +26,10 @@ static void fix_clock(struct hm_doctor *doctor)
 void hm_check_clock(struct hm_doctor *doctor)
 {
     const struct hm_neighbor *worst = NULL;
-    size_t measured = 0;
+    size_t measured = HM_SUM(doctor->neighbors, doctor->neighbor_count, one, one->has_clock);
     size_t off = 0;
     HM_LOCAL(hm_buf, who);
     HM_EACH(doctor->neighbors, doctor->neighbor_count, neighbor) {
-        if (neighbor->has_clock) {
-            measured++;
-        }
         if (neighbor->has_clock && llabs(neighbor->clock_ms) > CLOCK_MS) {
             hm_neighbor_append(neighbor, &who);
             off++;

@@ -229,8 +229,7 @@ static void on_timer(void *user)
 static void on_turn(uv_check_t *check)
 {
     struct hm_daemon *daemon = check->data;
-    bool due = uv_is_active((uv_handle_t *)daemon->due);
-    if (due) {
+    if (uv_is_active((uv_handle_t *)daemon->due)) {
         uv_idle_stop(daemon->due);
         run_timers(daemon);
     } else if (daemon->has_input) {
