@@ -216,20 +216,20 @@ int hm_dns_compare_list_names(const void *left, const void *right)
 
 static bool is_below_dname(const struct hm_dns_content *content, struct hm_bytes name)
 {
-    struct hm_dns_list_name apex = {.name = hm_bytes_of_text("@")};
-    const struct hm_dns_list_name *above = hm_bytes_equal(name, apex.name)
-                                               ? NULL
-                                               : bsearch(&apex, content->names, content->name_count,
-                                                         sizeof apex, hm_dns_compare_list_names);
-    const uint8_t *end = name.data + name.size;
-    const uint8_t *dot = memchr(name.data, '.', name.size);
-    while (dot && !(above && hm_dns_static_has(above->records, HM_DNS_DNAME))) {
-        struct hm_dns_list_name key = {.name = {dot + 1, (size_t)(end - dot - 1)}};
-        above = bsearch(&key, content->names, content->name_count, sizeof key,
-                        hm_dns_compare_list_names);
-        dot = memchr(dot + 1, '.', (size_t)(end - dot - 1));
+    char text[HM_DNS_NAME_TEXT_BYTES];
+    struct hm_dns_name at;
+    bool is_valid = hm_dns_name_parse_below((const char *)name.data, &content->zone, &at) == HM_OK;
+    while (is_valid && at.size > content->zone.size) {
+        hm_dns_name_strip(&at);
+        struct hm_dns_list_name key = {
+            .name = hm_bytes_of_text(hm_dns_static_name(&at, &content->zone, text))};
+        const struct hm_dns_list_name *above = bsearch(&key, content->names, content->name_count,
+                                                       sizeof key, hm_dns_compare_list_names);
+        if (above && hm_dns_static_has(above->records, HM_DNS_DNAME)) {
+            return true;
+        }
     }
-    return above && hm_dns_static_has(above->records, HM_DNS_DNAME);
+    return false;
 }
 
 /* Removes names below a DNAME. RFC 6672, section 2.4, forbids them, and other servers do not

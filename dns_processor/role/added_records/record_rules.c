@@ -279,12 +279,21 @@ static enum hm_status check_other_zones(struct hm_dns_name_change *change)
     return HM_OK;
 }
 
+/* `within` is relative to the zone. It is parsed, because a label may contain an escaped dot. */
+static bool is_below_changed_name(const struct hm_dns_name_change *change, struct hm_bytes within)
+{
+    char text[HM_DNS_NAME_TEXT_BYTES];
+    struct hm_dns_name name;
+    return hm_text_copy(within, text, sizeof text) &&
+           hm_dns_name_parse_below(text, &change->zone_name, &name) == HM_OK &&
+           hm_dns_name_labels_before(&name, &change->name) > 0;
+}
+
 /* Rejects NS and DNAME records that would occlude existing names. */
 static enum hm_status check_below(struct hm_dns_name_change *change)
 {
     bool is_apex = hm_dns_name_equal(&change->name, &change->zone_name);
     struct hm_dns_walk walk = hm_dns_walk(change->records, HM_DNS_SCOPE_RECORDS, change->zone);
-    struct hm_bytes own = hm_dns_key_tail(change->key);
     struct hm_bytes within;
     const struct hm_module_record *at;
     if (is_apex || (change->type != HM_DNS_NS && change->type != HM_DNS_DNAME)) {
@@ -307,7 +316,7 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
     struct hm_dns_role_record published;
     hm_dns_role_walk_begin(&role_walk, change->records, change->zone, (struct hm_bytes){0});
     while (change->type == HM_DNS_DNAME && hm_dns_role_walk_next(&role_walk, &published)) {
-        if (published.name.size > own.size && hm_text_is_within(published.name, own)) {
+        if (is_below_changed_name(change, published.name)) {
             hm_buf_printf(&change->why,
                           "%.*s.%s has addresses from role %s, which the new record would hide: "
                           "remove them first",
@@ -318,7 +327,7 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
     while ((at = hm_dns_walk_next(&walk, &within))) {
         bool file;
         within = hm_dns_static_tail(within, &file);
-        if (within.size > own.size && hm_text_is_within(within, own) &&
+        if (is_below_changed_name(change, within) &&
             (change->type == HM_DNS_DNAME || !(hm_dns_static_has(at->value, HM_DNS_A) ||
                                                hm_dns_static_has(at->value, HM_DNS_AAAA)))) {
             hm_buf_printf(&change->why,

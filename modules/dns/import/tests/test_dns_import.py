@@ -214,6 +214,26 @@ mail A 10.0.0.6
         assert "at the zone apex" in node.cli("dns add", ZONE, "@", 60, "DNAME", "other.example.").stderr
 
 
+def test_escaped_dot_does_not_separate_labels():
+    """A label that contains a dot is not below the name that follows the dot."""
+    with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-zone-") as folder:
+        (node,), _ = start(cluster)
+        path = pathlib.Path(folder) / "zone"
+        path.write_text(r"""$TTL 1h
+b DNAME other.example.
+a\.b TXT one-label
+a\\.b TXT two-labels
+a\.c TXT beside
+a\\.d TXT below
+""")
+        node.json("dns import", path, ZONE)
+        text = node.cli("dns list", ZONE).stdout
+        assert "one-label" in text and "two-labels" not in text, text
+        done = node.cli("dns add", ZONE, "c", 60, "DNAME", "other.example.")
+        assert done.returncode == 0, done
+        assert "would hide" in node.cli("dns add", ZONE, "d", 60, "DNAME", "other.example.").stderr
+
+
 def test_import_warns_of_records_that_leave_the_zone():
     """dnsmasq cannot resolve them, so the commands name a resolver that can."""
     with Cluster() as cluster:
