@@ -536,9 +536,8 @@ static void start_refresh(struct hm_dns *dns, struct zone *zone, hm_ms now)
     struct refresh_job *running = hm_alloc(1, sizeof *running);
     *running = (struct refresh_job){
         .refresh = refresh, .ctx = dns->ctx, .primaries_hash = zone->primaries_hash};
-    bool started = find_key(dns, &refresh->primaries.key, &refresh->key) &&
-                   hm_thread_start(&running->thread, NULL, run_refresh, running) == 0;
-    if (started) {
+    bool has_key = find_key(dns, &refresh->primaries.key, &refresh->key);
+    if (has_key && hm_thread_start(&running->thread, NULL, run_refresh, running) == 0) {
         dns->secondary_zones->running[dns->secondary_zones->running_count++] = running;
         zone->started_at = now;
         zone->running = running;
@@ -547,10 +546,14 @@ static void start_refresh(struct hm_dns *dns, struct zone *zone, hm_ms now)
     handle_failure(dns, zone, now);
     const char *key = HM_DNS_NAME_TEXT(&refresh->primaries.key);
     hm_buf_clear(&zone->why);
-    hm_buf_printf(&zone->why,
-                  "TSIG key %s not found. Add the primary's secret with `hivemind dns key add %s "
-                  "--secret-file FILE`",
-                  key, key);
+    if (has_key) {
+        hm_buf_append_text(&zone->why, "cannot start a thread for the zone transfer");
+    } else {
+        hm_buf_printf(&zone->why,
+                      "TSIG key %s not found. Add the primary's secret with `hivemind dns key add "
+                      "%s --secret-file FILE`",
+                      key, key);
+    }
     answer_command(dns, zone, refresh);
     hm_dns_refresh_free(refresh);
     hm_free(running);
