@@ -117,7 +117,6 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
                           (holder && !(container && strcmp(holder, container) == 0)))) {
         explain_holder(before, "edit that file and reload", why);
         *status = HM_EXISTS;
-
     } else if (HM_FIND(own->service.vhosts, own->service.vhosts_count, vhost,
                        hm_module_vhost_is_denied(host->ctx, vhost->name, why))) {
         *status = HM_NAME_TAKEN;
@@ -249,10 +248,9 @@ static const struct hm_host_service *find_selected(const struct hm_host *host,
                                                    const struct hm_change_instance *requested)
 {
     const struct hm_host_service *found = NULL;
-    for (size_t i = 0; i < host->settings.services.count; i++) {
-        const struct hm_host_service *own = host->settings.services.items[i];
-        if (hm_host_is_selected(host, own, requested)) {
-            found = own;
+    HM_EACH(host->settings.services.items, host->settings.services.count, own) {
+        if (hm_host_is_selected(host, *own, requested)) {
+            found = *own;
         }
     }
     return found;

@@ -125,9 +125,7 @@ static void add_shutdown_tag(struct hm_host_config *config, struct hm_arena *are
         return;
     }
     struct hm_label *tags = hm_arena_alloc(arena, config->tags_count + 1, sizeof *tags);
-    for (uint32_t i = 0; i < config->tags_count; i++) {
-        tags[i] = config->tags[i];
-    }
+    memcpy(tags, config->tags, config->tags_count * sizeof *tags);
     tags[config->tags_count++].name = hm_name_of(HM_SHUTDOWN_TAG);
     config->tags = tags;
 }
@@ -157,15 +155,12 @@ uint64_t hm_host_publish(struct hm_host *host)
 
 void hm_host_wake(struct hm_host *host)
 {
-    hm_ms soonest = hm_checks_deadline(&host->checks);
+    const struct hm_host_services *services = &host->settings.services;
+    hm_ms soonest = HM_MIN_OF(services->items, services->count, own, (*own)->expires);
+    soonest = hm_min(hm_checks_deadline(&host->checks), soonest);
     soonest = hm_min(hm_host_health_waits_deadline(host), soonest);
     if (host->undecided) {
         soonest = hm_min(hm_module_now(host->ctx) + UNDECIDED_MS, soonest);
-    }
-
-    for (size_t i = 0; i < host->settings.services.count; i++) {
-        const struct hm_host_service *own = host->settings.services.items[i];
-        soonest = hm_min(own->expires, soonest);
     }
     hm_module_wake(host->ctx, soonest);
 }
@@ -173,9 +168,8 @@ void hm_host_wake(struct hm_host *host)
 static void check_host(const struct hm_conf_node *, const struct hm_conf_node *root,
                        struct hm_conf_errors *errors)
 {
-    struct hm_host_settings settings;
+    HM_LOCAL(hm_host_settings, settings);
     hm_host_settings_read(root, &settings, errors);
-    hm_host_settings_fini(&settings);
 }
 
 /* Reads a configuration that hm_host_settings_read has found valid. */
@@ -219,13 +213,12 @@ static void start_check(struct hm_host *host, struct hm_host_service *service,
 static void warn_of_addresses(const struct hm_host *host)
 {
     enum hm_reach own = hm_addr_reach(hm_module_address(host->ctx));
-    for (uint32_t i = 0; i < host->settings.addresses_count; i++) {
-        const struct hm_addr *addr = &host->settings.addresses[i].addr;
-        if (hm_addr_reach(addr) < own) {
+    HM_EACH(host->settings.addresses, host->settings.addresses_count, address) {
+        if (hm_addr_reach(&address->addr) < own) {
             hm_module_log(host->ctx, HM_LOG_WARN, "address ignored",
                           "addr=%s reason=\"other machines cannot reach this address\" "
                           "next=\"change or remove the entry in addresses\"",
-                          HM_IP_TEXT(addr));
+                          HM_IP_TEXT(&address->addr));
         }
     }
 }
@@ -367,10 +360,9 @@ static void handle_rejections(struct hm_module_ctx *ctx, struct hm_bytes refusal
 static void list_services(const struct hm_host *host,
                           bool (*chosen)(const struct hm_host_service *), struct hm_buf *out)
 {
-    for (size_t i = 0; i < host->settings.services.count; i++) {
-        const struct hm_host_service *service = host->settings.services.items[i];
-        if (chosen(service)) {
-            hm_host_service_list(service, out);
+    HM_EACH(host->settings.services.items, host->settings.services.count, service) {
+        if (chosen(*service)) {
+            hm_host_service_list(*service, out);
         }
     }
 }
@@ -382,7 +374,7 @@ static bool is_draining(const struct hm_host_service *service)
 
 static bool is_to_pass(const struct hm_host_service *service)
 {
-    return service->check && hm_check_waits(service->check);
+    return hm_check_waits(service->check);
 }
 
 static bool is_failing(const struct hm_host_service *service)
