@@ -154,17 +154,12 @@ bool hm_connection_probe_packet_size(const struct hm_addr *addr, const struct hm
     struct hm_id peer;
     int segment = 0;
     socklen_t size = sizeof segment;
-    bool passes = true;
     HM_AUTO_CLOSE int fd = connect_to_node(addr, mtu, &why);
-    if (fd < 0) {
+    if (fd < 0 || exchange_preambles(fd, key, &peer, &seal) != HM_CONNECTION_GREETED ||
+        getsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &segment, &size) != 0) {
         return true;
     }
-    if (exchange_preambles(fd, key, &peer, &seal) == HM_CONNECTION_GREETED &&
-        getsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &segment, &size) == 0) {
-        HM_LOCAL(hm_buf, frames);
-        size_t fill = 2 * (size_t)segment;
-        put_frames(&seal, hm_min(fill, FILL_BYTES_MAX), &frames);
-        passes = send(fd, frames.data, frames.size, MSG_NOSIGNAL) < 0 || has_arrived(fd);
-    }
-    return passes;
+    HM_LOCAL(hm_buf, frames);
+    put_frames(&seal, hm_min(2 * (size_t)segment, FILL_BYTES_MAX), &frames);
+    return send(fd, frames.data, frames.size, MSG_NOSIGNAL) < 0 || has_arrived(fd);
 }

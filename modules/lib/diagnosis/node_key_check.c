@@ -12,7 +12,7 @@ void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
                               const char *directory)
 {
     HM_LOCAL(hm_buf, text);
-    struct hm_node_key key = {0};
+    HM_LOCAL(hm_node_key, key);
     HM_AUTO(hm_key_wipe) struct hm_key seed = {0};
     const char *running = hm_doctor_status_field(node, "node_key");
     if (!running || access(directory, X_OK) != 0 ||
@@ -29,6 +29,5 @@ void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
                        "next start. Restore the file, or see `hivemind help keys`",
                        directory);
     }
-    hm_node_key_fini(&key);
     hm_wipe(text.data, text.size);
 }

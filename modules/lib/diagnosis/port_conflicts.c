@@ -10,29 +10,20 @@ void hm_doctor_fix_port_owner(struct hm_doctor *doctor, const struct hm_port_own
     }
 }
 
-/* Finds another process that prevents the node from binding this address. */
-static bool find_owner(const struct hm_doctor *doctor, const struct hm_addr *addr,
-                       struct hm_port_owner *out)
-{
-    struct hm_port_owner owners[HM_PORT_OWNERS_MAX];
-    size_t count = hm_port_owners(addr->port, owners, HM_PORT_OWNERS_MAX);
-    const struct hm_port_owner *found =
-        HM_FIND(owners, count, one,
-                hm_port_lookup_blocks(&one->addr, addr) &&
-                    (!doctor->pid || (one->pid && one->pid != doctor->pid)));
-    if (found) {
-        *out = *found;
-    }
-    return found != NULL;
-}
-
 bool hm_doctor_report_port_owner(struct hm_doctor *doctor, const struct hm_addr *addr,
                                  const char *use, struct hm_port_owner *owner)
 {
     HM_LOCAL(hm_buf, who);
-    if (!find_owner(doctor, addr, owner)) {
+    struct hm_port_owner owners[HM_PORT_OWNERS_MAX];
+    size_t count = hm_port_owners(addr->port, owners, HM_PORT_OWNERS_MAX);
+    const struct hm_port_owner *other_process =
+        HM_FIND(owners, count, one,
+                hm_port_lookup_blocks(&one->addr, addr) &&
+                    (!doctor->pid || (one->pid && one->pid != doctor->pid)));
+    if (!other_process) {
         return false;
     }
+    *owner = *other_process;
     hm_port_owner_describe(owner, &who);
     hm_doctor_problem(doctor, "port %u, which the node needs for %s, is in use by %s", addr->port,
                       use, hm_buf_text(&who));

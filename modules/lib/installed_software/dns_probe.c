@@ -104,13 +104,11 @@ enum hm_status hm_dns_probe_query(const struct hm_addr *server, const char *name
     HM_LOCAL(hm_buf, question);
     uint16_t id = 1;
     (void)!getrandom(&id, sizeof id, GRND_NONBLOCK);
-    enum hm_status status = HM_BAD_ARGUMENT;
-    if (hm_dns_probe_write_query(id, name, type, &question)) {
-        HM_AUTO_CLOSE int fd = hm_socket_connect(server, SOCK_DGRAM);
-        status =
-            fd >= 0 ? exchange_query(fd, hm_buf_view(&question), timeout_ms, out) : HM_UNREACHABLE;
+    if (!hm_dns_probe_write_query(id, name, type, &question)) {
+        return HM_BAD_ARGUMENT;
     }
-    return status;
+    HM_AUTO_CLOSE int fd = hm_socket_connect(server, SOCK_DGRAM);
+    return fd >= 0 ? exchange_query(fd, hm_buf_view(&question), timeout_ms, out) : HM_UNREACHABLE;
 }
 
 bool hm_dns_probe_zone(const struct hm_addr *server, const char *zone, uint32_t timeout_ms)

@@ -134,8 +134,8 @@ static enum hm_status find_key(const char *name, const struct hm_key *seed, bool
  * state of a restored cluster. `daemon` signs for its nginx node; if it is NULL, the token signs.
  */
 static enum hm_status write_endorsement(const struct data *data, const struct hm_setup *request,
-                                        const struct data *daemon, enum hm_endorsement_kind kind,
-                                        bool forgets, struct hm_buf *error)
+                                        const struct data *daemon, bool forgets,
+                                        struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, bytes);
     HM_LOCAL(hm_buf, before);
@@ -151,7 +151,7 @@ static enum hm_status write_endorsement(const struct data *data, const struct hm
     (void)hm_text_read_in(data->path, HM_NODE_ENDORSEMENT_FILE, &before);
     bool is_same = hm_bytes_equal(hm_buf_view(&before), hm_buf_view(&bytes));
     /* A changed endorsement means that the daemon has a new key, as after `control restore`. */
-    forgets = forgets || (kind == HM_ENDORSEMENT_NGINX && before.size && !is_same);
+    forgets = forgets || (daemon && before.size && !is_same);
     bool had_list = forgets && unlinkat(data->fd, HM_NODE_TRUSTED_FILE, 0) == 0;
     if (is_same && !had_list) {
         return HM_OK;
@@ -187,7 +187,7 @@ int hm_setup_step_node_key(struct hm_setup_steps *steps)
                           &error);
     }
     if (status == HM_OK && request->token) {
-        status = write_endorsement(&data, request, NULL, HM_ENDORSEMENT_JOINS, true, &error);
+        status = write_endorsement(&data, request, NULL, true, &error);
     }
     return hm_succeeded_or_report(status, &error) ? EXIT_OK : EXIT_FAILED;
 }
@@ -226,9 +226,9 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
     if (status == HM_OK && !is_alone) {
         bool forgets =
             (request->key && !plan->votes) || hm_setup_query_nginx(plan, NULL) == HM_DENIED;
-        status = write_endorsement(&data, request, &daemon, HM_ENDORSEMENT_NGINX, forgets, &error);
+        status = write_endorsement(&data, request, &daemon, forgets, &error);
     } else if (status == HM_OK && request->token) {
-        status = write_endorsement(&data, request, NULL, HM_ENDORSEMENT_JOINS, true, &error);
+        status = write_endorsement(&data, request, NULL, true, &error);
     }
     return hm_succeeded_or_report(status, &error) ? EXIT_OK : EXIT_FAILED;
 }

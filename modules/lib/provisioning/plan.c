@@ -210,11 +210,9 @@ static enum hm_status compare_with_config(const struct hm_setup_plan *plan, stru
     } else if (request->name && strcasecmp(request->name, plan->name.text) != 0) {
         hm_buf_printf(error, "this node's name is %s, not %s", plan->name.text, request->name);
     } else if (missing) {
-        size_t i = 0;
-        while (!(missing & hm_setup_roles[i].role)) {
-            i++;
-        }
-        hm_buf_printf(error, "this node does not have role %s", hm_setup_roles[i].name);
+        const struct hm_setup_role_row *role =
+            HM_FIND(hm_setup_roles, HM_SETUP_ROLE_COUNT, one, missing & one->role);
+        hm_buf_printf(error, "this node does not have role %s", role->name);
     } else if (plan->roles & HM_SETUP_DNS) {
         for (size_t i = 0; i < request->zone_count && error->size == before; i++) {
             if (!has_zone(plan, request->zones[i])) {
@@ -637,14 +635,12 @@ enum hm_status hm_setup_plan_make(const struct hm_setup *request, struct hm_setu
     }
     bool everywhere = hm_addr_reach(&out->listen) == HM_REACH_NONE;
     out->dns = everywhere ? out->own : out->listen;
-    out->dns.port = out->listen.port ? out->listen.port : HM_DNS_PORT;
     if (everywhere && !hm_addr_is_none(&out->listen)) {
         static const struct hm_addr loopback = {.family = 4, .ip = {127, 0, 0, 1}};
         static const struct hm_addr loopback6 = {.family = 6, .ip = {[15] = 1}};
-        uint16_t port = out->dns.port;
         out->dns = out->own.family == 4 ? loopback : loopback6;
-        out->dns.port = port;
     }
+    out->dns.port = out->listen.port ? out->listen.port : HM_DNS_PORT;
     hm_resolver_find(&out->resolver);
     return status;
 }
