@@ -553,9 +553,10 @@ static void create_session(struct hm_http_call *call, const struct hm_message *r
                        "TTL must be between 1s and 24h, and LockDelay must be at most 60s");
     } else if (*behavior && strcmp(behavior, "release") != 0 && strcmp(behavior, "delete") != 0) {
         hm_http_refuse(call, 400, "Behavior must be release or delete");
-    } else if (strlen(name) > HM_TAG_BYTES_MAX || !hm_utf8_is_plain(hm_bytes_of_text(name)) ||
-               !hm_name_set(&node, host, strlen(host))) {
+    } else if (strlen(name) > HM_TAG_BYTES_MAX || !hm_utf8_is_plain(hm_bytes_of_text(name))) {
         hm_http_refuse(call, 400, "Name must be text of at most %u bytes", HM_TAG_BYTES_MAX);
+    } else if (!hm_name_set(&node, host, strlen(host))) {
+        hm_http_refuse(call, 400, "Node must be a name of at most %d bytes", HM_NAME_MAX);
     } else {
         randombytes_buf(request->session.bytes, sizeof request->session.bytes);
         put_owner(call->grant, &request->session);

@@ -684,6 +684,7 @@ def test_keys_can_be_stored_listed_and_deleted():
         for body, status in (("[1]", 400), ({"Checks": "x"}, 400), ({"Checks": [1]}, 501), ({"TTL": "1w"}, 400), ({"TTL": "10ms"}, 400),
                              ({"Behavior": "x"}, 400), ({"Node": "b"}, 400), ({"LockDelay": "2m"}, 400), ({"ServiceChecks": [{}]}, 501)):
             assert api.refusal("PUT", "/v1/session/create", body)[0] == status, body
+        assert api.refusal("PUT", "/v1/session/create", {"Node": 64 * "a"}) == (400, "Node must be a name of at most 63 bytes")
         assert api.refusal("PUT", "/v1/session/renew/x")[0] == api.refusal("GET", "/v1/kv/a?wait=x")[0] == 400
         # What ends with its session, and what is released by it; a token ends no lock of others.
         mine, its = session(api), session(api, Behavior="delete", LockDelay="10s")
