@@ -148,6 +148,36 @@ bool hm_cause_is_split(enum hm_cause cause);
  * usual steps of a deployment. */
 bool hm_cause_is_critical(enum hm_cause cause);
 
+#define HM_MASS_FAILURE_HOSTS 3u /* as for the removal brake */
+
+/* Counts the served instances among which a client chooses. A zeroed struct has no instance. */
+struct hm_health_tally {
+    size_t healthy;
+    size_t unresponsive;
+    uint32_t hosts[HM_MASS_FAILURE_HOSTS]; /* the first hosts with unresponsive instances */
+    size_t host_count;
+};
+
+/* Adds an instance. `host` is a hash that identifies the host of an unresponsive instance. */
+static inline void hm_health_tally_add(struct hm_health_tally *tally, bool is_healthy,
+                                       bool is_unresponsive, uint32_t host)
+{
+    tally->healthy += is_healthy;
+    tally->unresponsive += is_unresponsive;
+    if (is_unresponsive && tally->host_count < HM_MASS_FAILURE_HOSTS &&
+        !HM_FIND(tally->hosts, tally->host_count, known, *known == host)) {
+        tally->hosts[tally->host_count++] = host;
+    }
+}
+
+/* Returns true if clients need the unresponsive instances: either no instance is healthy, or the
+ * removal brake would retain them, because the remaining instances could not take the load. */
+static inline bool hm_health_tally_needs_unresponsive(const struct hm_health_tally *tally)
+{
+    return tally->unresponsive > tally->healthy &&
+           (tally->healthy == 0 || tally->host_count == HM_MASS_FAILURE_HOSTS);
+}
+
 /* ---- a service with all its sites ---- */
 
 /* What a name is to a service. */

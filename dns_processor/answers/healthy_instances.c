@@ -1,10 +1,9 @@
 /* Collects the instances of a service from the view (view.h) and selects the instances to
  * return: the healthy instances, or all instances if none is healthy. */
+#include "core/service/availability.h"
 #include "dns_processor/answers/view.h"
 
 #include <string.h>
-
-#define MASS_FAILURE_HOSTS 3u /* as for the removal brake */
 
 #define TAG_BYTES_MAX 255
 
@@ -98,31 +97,16 @@ bool hm_dns_targets_apply_filter(struct hm_dns_targets *targets,
     return targets->instance_count > 0;
 }
 
-/* Returns true if the answer needs the unresponsive instances: either no instance is healthy, or
- * the removal brake would retain them, because the remaining instances could not take the load. */
-static bool needs_unresponsive(const struct hm_dns_targets *targets)
-{
-    uint32_t hosts[MASS_FAILURE_HOSTS];
-    size_t host_count = 0;
-    size_t healthy = 0;
-    size_t unresponsive = 0;
-    HM_EACH(targets->instances, targets->instance_count, instance) {
-        healthy += instance->served && instance->healthy;
-        if (!instance->served || !instance->unresponsive) {
-            continue;
-        }
-        unresponsive++;
-        if (host_count < MASS_FAILURE_HOSTS &&
-            !HM_FIND(hosts, host_count, host, *host == instance->announcer)) {
-            hosts[host_count++] = instance->announcer;
-        }
-    }
-    return unresponsive > healthy && (healthy == 0 || host_count == MASS_FAILURE_HOSTS);
-}
-
 bool hm_dns_targets_select(struct hm_dns_targets *targets, bool needs_healthy)
 {
-    if (needs_unresponsive(targets)) {
+    struct hm_health_tally tally = {0};
+    HM_EACH(targets->instances, targets->instance_count, instance) {
+        if (instance->served) {
+            hm_health_tally_add(&tally, instance->healthy, instance->unresponsive,
+                                instance->announcer);
+        }
+    }
+    if (hm_health_tally_needs_unresponsive(&tally)) {
         HM_EACH(targets->instances, targets->instance_count, instance) {
             instance->healthy |= instance->unresponsive;
         }

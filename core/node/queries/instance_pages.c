@@ -1,6 +1,7 @@
 #include "core/node/queries/instance_pages.h"
 
 #include "core/base/assert.h"
+#include "core/base/hash.h"
 #include "core/node/catalog/instances.h"
 #include "core/node/catalog/service_index.h"
 #include "core/node/queries/listing_queue.h"
@@ -29,8 +30,8 @@ struct page_builder {
     struct hm_lost_site_list lost_sites;
     struct hm_bytes implied[IMPLIED_SITES_MAX]; /* see find_implied_sites */
     size_t implied_count;
-    bool needs_last_resort; /* of an instance without virtual hosts, for a site or a route */
-    bool has_healthy;       /* among the served instances with the selected tag */
+    bool needs_last_resort;       /* of an instance without virtual hosts, for a site or a route */
+    struct hm_health_tally tally; /* of the instances with the selected tag */
     struct hm_bytes split_record;
     struct hm_site_settings settings; /* in effect for the current service */
     struct hm_split split;
@@ -136,7 +137,9 @@ static struct hm_bytes reason_of(struct page_builder *builder,
         hm_buf_append_text(&text, instance->reason);
     }
     if (is_served && !instance->healthy) {
-        hm_buf_append_text(&text, ", but no other instance is healthy");
+        bool is_majority = instance->unresponsive && builder->tally.healthy > 0;
+        hm_buf_append_text(&text, is_majority ? ", but most instances are unresponsive"
+                                              : ", but no other instance is healthy");
     }
     if (!hm_id_is_none(lease_holder)) {
         const struct hm_member *member =
@@ -285,17 +288,20 @@ static void survey_instance(void *context, const struct hm_catalog_instance *ins
         builder->last_surveyed = instance->service;
         builder->page->work += instance->service->tags_count + instance->service->vhosts_count;
         hm_site_settings_merge_service(&builder->settings, &builder->split, instance->service);
-        builder->has_healthy |=
-            instance->served && instance->healthy && has_selected_tag(builder, instance->service);
+    }
+    if (instance->served && has_selected_tag(builder, instance->service)) {
+        uint32_t host =
+            instance->unresponsive ? (uint32_t)hm_hash_name_nocase(&instance->host->name) : 0;
+        hm_health_tally_add(&builder->tally, instance->healthy, instance->unresponsive, host);
     }
 }
 
-/* An unresponsive instance keeps passing while the selection has nothing better, because clients of
+/* An unresponsive instance keeps passing while the selection needs it, because clients of
  * the Consul API use only passing instances. */
 static bool is_passing(const struct page_builder *builder,
                        const struct hm_catalog_instance *instance)
 {
-    bool is_needed = instance->unresponsive && !builder->has_healthy;
+    bool is_needed = instance->unresponsive && hm_health_tally_needs_unresponsive(&builder->tally);
     return instance->served && (instance->healthy || is_needed);
 }
 
@@ -409,7 +415,7 @@ static void list_service(struct page_builder *builder, const struct hm_name *nam
     }
     builder->is_resumed = hm_name_equal_nocase(name, &builder->selection->from.service);
     builder->last_host = NULL;
-    builder->has_healthy = false;
+    builder->tally = (struct hm_health_tally){0};
     builder->split_record = hm_service_split(builder->node->view, name, &builder->split);
     builder->availability = hm_catalog_availability(catalog, offer);
     builder->lost_sites = hm_catalog_lost_sites(catalog, name);

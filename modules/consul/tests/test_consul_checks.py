@@ -70,3 +70,23 @@ def test_a_stalled_instance_passes_if_no_other_instance_has_the_requested_tag():
         assert passing("x" * 64) == set()
         stalled.signal(signal.SIGSTOP)
         until("the host is marked, and not yet removed", lambda: passing("v1") == {82} and passing("primary") == {81})
+
+
+def test_stalled_instances_pass_if_they_are_the_majority_on_three_hosts():
+    with Cluster() as cluster:
+        node, api = start(cluster, text="services: [{name: db, port: 80, tags: [h1, h2, h3, pair]}]\n")
+        tags = {1: "h1, pair", 2: "h2, pair", 3: "h3"}
+        hosts = [cluster.add(f"h{i}", free_ports(1)[0], "host",
+                             f"join: ['127.0.0.1:{node.port}']\nservices: [{{name: db, port: 8{i}, tags: [{tags[i]}]}}]\n").start()
+                 for i in tags]
+
+        def passing(query=""):
+            return {one["Service"]["Port"] for one in api.get(f"/v1/health/service/db?passing{query}")}
+
+        until("all instances pass", lambda: passing() == {80, 81, 82, 83})
+        for host in hosts:
+            host.signal(signal.SIGSTOP)
+        until("the hosts are marked", lambda: all(passing(f"&tag=h{i}") == {80} for i in tags))
+        assert passing() == {80, 81, 82, 83}
+        assert passing("&tag=pair") == {80}  # the majority, but on two hosts
+        assert "but most instances are unresponsive" in node.cli("services", "db").stdout
