@@ -123,12 +123,11 @@ __attribute__((cold)) static bool is_failure_final(const struct choice *choice,
            (choice->has_stalling && !endpoint->is_timed_out);
 }
 
-/* Returns true if the endpoint is not eligible for this request. */
+/* Returns true if the endpoint is not eligible for this request, whatever its check reports. */
 static inline bool is_ineligible(const struct choice *choice,
                                  const struct hm_table_endpoint *endpoint)
 {
     return (choice->site && !hm_endpoint_serves(endpoint, choice->site, choice->target->traits)) ||
-           (endpoint->failing && is_failure_final(choice, endpoint)) ||
            is_tried(choice, &endpoint->addr) || is_dead(choice, &endpoint->addr);
 }
 
@@ -174,6 +173,7 @@ static inline bool read_eligible(const struct choice *choice, const struct candi
 {
     choice->balance->endpoints_read++;
     return hm_route_endpoint(&choice->service, number, out) && !is_ineligible(choice, out) &&
+           !(out->failing && is_failure_final(choice, out)) &&
            (candidates->required.count == 0 ||
             hm_run_has(candidates->required, hm_hash_addr(&out->addr)));
 }
@@ -378,22 +378,18 @@ enum session_level {
     LAST_RESORT, /* endpoints that are failing, braked or not yet checked */
 };
 
-/* The sessions of a busy endpoint would overload the other endpoints, and would never return. */
-static bool is_busy(const struct choice *choice, const struct hm_table_endpoint *endpoint)
-{
-    return endpoint->is_timed_out &&
-           hm_endpoint_counts_is_busy(choice->balance->counts, choice->hash, &endpoint->addr,
-                                      choice->now);
-}
-
 static bool can_keep_session(const struct choice *choice, const struct hm_table_endpoint *endpoint,
                              enum session_level level)
 {
-    bool is_usable = (!endpoint->failing || is_busy(choice, endpoint)) &&
-                     !endpoint->is_unresponsive && !endpoint->removed;
+    /* The sessions of a busy endpoint would overload the others, and would never return. */
+    bool is_busy =
+        endpoint->is_timed_out && hm_endpoint_counts_is_busy(choice->balance->counts, choice->hash,
+                                                             &endpoint->addr, choice->now);
+    bool works = !endpoint->failing || is_busy;
+    bool is_usable = works && !endpoint->is_unresponsive && !endpoint->removed;
     bool is_last_resort = endpoint->state == HM_TABLE_SUSPECT || endpoint->is_port_unseen;
     uint32_t group_count = level == WITH_SHARE ? choice->share_count : choice->group_count;
-    if (endpoint->is_backup && level < BACKUP) {
+    if ((endpoint->is_backup && level < BACKUP) || (!works && is_failure_final(choice, endpoint))) {
         return false;
     }
     return (is_usable || (level == LAST_RESORT && is_last_resort)) &&

@@ -108,6 +108,35 @@ TEST(sessions_stay_on_a_timed_out_endpoint_only_while_it_is_busy, set_up, tear_d
     free(fixture->balance.counts);
 }
 
+TEST(sessions_stay_on_a_busy_endpoint_of_a_requested_tag, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    const struct hm_name *web = &fixture->target.service;
+    const struct hm_table_endpoint sibling = {.addr = {.family = 4, .ip = {11}, .port = 80}};
+    const hm_ms now = 1000000;
+    struct hm_route_draft draft = {0};
+    fixture->endpoint.state = HM_TABLE_SUSPECT;
+    fixture->endpoint.is_timed_out = true;
+    fixture->target.tag = hm_pool_of_tag(hm_bytes_of_text("blue"));
+    fixture->target.cookie_count = 1;
+    fixture->target.cookies[0] = hm_endpoint_cookie(&fixture->endpoint);
+    fixture->balance.counts = calloc(1, sizeof *fixture->balance.counts);
+    hm_route_draft_add(&draft, &fixture->endpoint, &fixture->target.tag, 1);
+    hm_route_draft_add(&draft, &sibling, NULL, 0);
+    assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
+    struct hm_counter_slot *slot = hm_endpoint_counts_find(
+        fixture->balance.counts, web, hm_hash_name_nocase(web), &fixture->endpoint.addr, now);
+    slot->responded_at = slot->queued_at = now;
+    assert_true(stays(fixture, now));
+    const struct hm_balance_tries none = {0};
+    assert_false(hm_balance_has_more(&fixture->balance, &fixture->table, &fixture->target, &none,
+                                     now + 1000)); /* the application hangs */
+    fixture->target.cookie_count = 0;
+    assert_false(
+        hm_balance_has_more(&fixture->balance, &fixture->table, &fixture->target, &none, now));
+    free(fixture->balance.counts);
+}
+
 TEST(a_service_that_lost_its_site_is_removed, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
