@@ -114,7 +114,8 @@ void hm_balance_note_slow(struct hm_balance *balance, const struct hm_balance_ta
 static bool shows_recovery(const struct hm_balance_failures *failures, uint32_t max_fails,
                            const struct hm_balance_tries *tries)
 {
-    bool is_test = tries->probing || tries->is_slow || tries->since >= failures->mark.used_at;
+    bool is_test = tries->probing || tries->is_slow ||
+                   (tries->is_trial && tries->since >= failures->mark.used_at);
     return max_fails <= 1 || (failures->count >= max_fails && is_test);
 }
 

@@ -831,6 +831,7 @@ enum hm_status hm_balance_choose(struct hm_balance *balance, const struct hm_tab
     tries->tried[tries->count++] = *addr;
     tries->has_untried = choice.has_alternative;
     tries->probing = choice.worst > ALIVE;
+    tries->is_trial = failures && !tries->probing && !is_dead(&choice, addr);
     tries->waited |= choice.worst == SILENT;
     tries->since = now;
     tries->is_slow = false;
@@ -841,7 +842,7 @@ enum hm_status hm_balance_choose(struct hm_balance *balance, const struct hm_tab
     }
     if (choice.worst == SILENT) {
         choice.known->probed_at = now;
-    } else if (failures && !tries->probing) {
+    } else if (tries->is_trial) {
         /* After fail_timeout, a down endpoint gets one trial request. Keep other requests away
          * until that request finishes. */
         failures->mark.used_at = now;

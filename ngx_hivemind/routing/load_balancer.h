@@ -123,6 +123,7 @@ struct hm_balance_tries {
     uint64_t service; /* equals `hash`, unless a site or a tag selects only some endpoints */
     hm_ms since;      /* when the endpoint in flight was chosen */
     bool probing;     /* the endpoint in flight is marked down */
+    bool is_trial;    /* the mark of the endpoint in flight had expired when it was chosen */
     bool waited;      /* the request has already probed an unresponsive endpoint */
     bool has_untried; /* an untried endpoint that is not marked down remains */
     bool is_slow;     /* hm_balance_note_slow was called for the endpoint in flight */

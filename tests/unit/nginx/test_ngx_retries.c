@@ -104,6 +104,29 @@ TEST(occasional_failures_do_not_add_up, set_up, tear_down)
     assert_true(choices_of_first(fixture) > 1);
 }
 
+TEST(sticky_requests_neither_end_nor_prolong_a_mark, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    const struct hm_table_endpoint first = {.addr = {.family = 4, .ip = {10}, .port = 80}};
+    offer(fixture, 2, 0);
+    fixture->target.max_fails = 2;
+    fixture->target.cookies[0] = hm_endpoint_cookie(&first);
+    fail_first(fixture);
+    fail_first(fixture);
+    for (int i = 0; i < 2; i++) {
+        struct hm_balance_tries tries = {0};
+        struct hm_table_endpoint chosen;
+        fixture->target.cookie_count = 1;
+        assert_int_equal(choose(fixture, &tries, &chosen), HM_OK);
+        assert_true(hm_addr_equal(&chosen.addr, &first.addr));
+        ended(fixture, &tries, HM_BALANCE_ANSWERED);
+        fixture->target.cookie_count = 0;
+        assert_int_equal(choices_of_first(fixture), 0);
+        fixture->now += TIMEOUT / 2;
+    }
+    assert_int_equal(choices_of_first(fixture), 1);
+}
+
 /* Returns true if a new request may wait for a connection. */
 static bool connects(struct fixture *fixture)
 {
