@@ -375,7 +375,7 @@ enum session_level {
     WITH_SHARE,    /* endpoints with a share of the traffic */
     WITHOUT_SHARE, /* endpoints of the tags that the split lists with 0 */
     BACKUP,
-    LAST_RESORT, /* endpoints that are failing, braked or not yet checked */
+    LAST_RESORT, /* endpoints that are failing, unresponsive, braked or not yet checked */
 };
 
 static bool can_keep_session(const struct choice *choice, const struct hm_table_endpoint *endpoint,
@@ -387,7 +387,7 @@ static bool can_keep_session(const struct choice *choice, const struct hm_table_
                                                              &endpoint->addr, choice->now);
     bool works = !endpoint->failing || is_busy;
     bool is_usable = works && !endpoint->is_unresponsive && !endpoint->removed;
-    bool is_last_resort = endpoint->state == HM_TABLE_SUSPECT || endpoint->is_port_unseen;
+    bool is_last_resort = works || endpoint->state == HM_TABLE_SUSPECT || endpoint->is_port_unseen;
     uint32_t group_count = level == WITH_SHARE ? choice->share_count : choice->group_count;
     if ((endpoint->is_backup && level < BACKUP) || (!works && is_failure_final(choice, endpoint))) {
         return false;
@@ -403,7 +403,8 @@ static bool choose_by_cookie(struct choice *choice, uint64_t cookie, enum sessio
 {
     struct hm_table_endpoint endpoint;
     bool found = false, is_exact = false;
-    choice->worst = FAILED_REPEATEDLY;
+    const enum failure_mark worst = choice->worst;
+    choice->worst = hm_max(worst, FAILED_REPEATEDLY);
     for (uint32_t number = hm_endpoint_index_first_of_cookie(&choice->index, cookie);
          !is_exact && hm_route_endpoint(&choice->service, number, &endpoint);
          number = hm_endpoint_index_next_of_cookie(&choice->index, number)) {
@@ -415,7 +416,7 @@ static bool choose_by_cookie(struct choice *choice, uint64_t cookie, enum sessio
             found = can_keep_session(choice, &endpoint, level);
         }
     }
-    choice->worst = ALIVE;
+    choice->worst = worst;
     return found;
 }
 
@@ -603,7 +604,9 @@ static bool choose_probe(struct choice *choice)
         return true;
     }
     choice->worst = SILENT;
-    if (choice->tries->waited || !choose_any(choice, HM_TIER_SUSPECT)) {
+    /* Only a cookie can select a draining endpoint. */
+    if (choice->tries->waited ||
+        !(choose_any(choice, HM_TIER_SUSPECT) || choose_by_cookies(choice, LAST_RESORT))) {
         return false;
     }
     return hm_elapsed_ms(known->probed_at, choice->now) >= HM_BALANCE_PROBE_MS ||

@@ -153,6 +153,31 @@ static struct hm_balance_tries silence_first(struct fixture *fixture)
     return slow;
 }
 
+TEST(sessions_wait_for_a_drained_endpoint_that_stalls, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    struct hm_table_endpoint endpoints[] = {{.state = HM_TABLE_DRAINING, .is_unresponsive = true},
+                                            {.state = HM_TABLE_PASSING}};
+    offer_states(fixture, endpoints, 1);
+    assert_false(connects(fixture)); /* a new client */
+    fixture->target.cookies[0] = hm_endpoint_cookie(&endpoints[0]);
+    fixture->target.cookie_count = 1;
+    assert_true(connects(fixture));
+    silence_first(fixture);
+    assert_true(connects(fixture)); /* the probe */
+    assert_true(connects(fixture));
+    endpoints[0].is_unresponsive = false;
+    offer_states(fixture, endpoints, 1);
+    assert_true(connects(fixture)); /* only this nginx has found the connection slow */
+    fixture->now += TIMEOUT / 2;
+    assert_true(connects(fixture)); /* the probe */
+    assert_false(connects(fixture));
+    start_anew(fixture, 7);
+    endpoints[0].is_unresponsive = true;
+    offer_states(fixture, endpoints, 2);
+    assert_int_equal(choices_of_first(fixture), 0);
+}
+
 TEST(requests_wait_for_the_connection_of_a_stalling_only_endpoint, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
