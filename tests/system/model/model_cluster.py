@@ -185,7 +185,7 @@ class LiveCluster:
         self.applications = {}  # by endpoint
         self.endpoints = {}  # by real port
         for name in FIRST_HOSTS:
-            self.add_host(name).node.start()
+            self.add_host(name).start()
         for proxy in self.proxies:
             stack.callback(proxy.close)
             proxy.start()
@@ -202,7 +202,7 @@ class LiveCluster:
             f"http: {{listen: '127.0.0.1:{self.api_ports[name]}'}}\n"))
 
     def add_host(self, name):
-        host = self.hosts[name] = Host(self.stack, self.nodes, name, self.join_setting)
+        host = self.hosts[name] = Host(self.stack, self.nodes, name, self.join_setting, self.read)
         for application in host.applications.values():
             self.applications[application.endpoint] = application
             self.endpoints[application.address[1]] = application.endpoint

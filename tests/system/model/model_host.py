@@ -27,10 +27,11 @@ def import_container_helper(name):
 
 
 class Host:
-    """Registers its cleanup with the ExitStack `stack`. The daemon starts with start()."""
+    """Registers its cleanup with the ExitStack `stack`. The daemon starts with start().
+    `read_api(path)` returns the parsed response of a control node's HTTP API."""
 
-    def __init__(self, stack, nodes, name, settings):
-        self.stack, self.name = stack, name
+    def __init__(self, stack, nodes, name, settings, read_api):
+        self.stack, self.name, self.read_api = stack, name, read_api
         node_port, self.api_port = free_ports(2)
         roles = "host"
         if name in CONSUL_HOSTS:
@@ -54,9 +55,17 @@ class Host:
     # ---- the daemon ----
 
     def start(self):
+        """A host can be healthy before its first update is committed. That update would then include the change of the next step."""
+        next_index = self.read_api("/members")["index"] + 1
         until(f"{self.name} is healthy", self.node.start().is_healthy, 60)
+        until(f"the first update of {self.name} is committed", lambda: self.has_committed_update(next_index), 60)
         if self.engine:
             self.start_reader()
+
+    def has_committed_update(self, first_index):
+        """Each start of the daemon causes an update, even if the host has no services or the same services as before."""
+        events = self.read_api(f"/events?from={first_index}&host={self.name}")["events"]
+        return any(event["kind"] == "host_changed" and event["host"] == self.name for event in events)
 
     def restart(self):
         assert self.node.stop() == 0
