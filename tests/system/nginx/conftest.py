@@ -14,7 +14,7 @@ def ports():
     return [start_backend() for _ in range(3)]
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def nginx_and_cluster(ports):
     """An nginx with the shipped module, and the cluster of one node that it has joined."""
     with running_cluster(ports[0]) as pair:

@@ -34,7 +34,8 @@ class Cluster:
 
 
 def mount_private_run():
-    """Hides the other nodes of this machine, and adds the user that the module's package would create."""
+    """Hides the other nodes of this machine, and adds the user that the module's package would create.
+    Each call mounts an empty /run over the previous one."""
     subprocess.run(["sh", "-ec", f"""
         mount -t tmpfs none /run
         sed /^{NODE_USER}:/d /etc/passwd >/run/passwd
@@ -43,11 +44,20 @@ def mount_private_run():
 
 
 @contextlib.contextmanager
-def running_cluster(backend_port):
-    """Yields (nginx, cluster) when nginx routes the service `web` and the site shop.example to the backend."""
+def isolated_nginx():
+    """Yields an nginx that is not started yet, with a private /run if possible. The test fails if an nginx process has crashed."""
     if namespaces.is_inside("mount"):
         mount_private_run()
     with temporary_nginx(NGINX_MODULE) as nginx:
+        (nginx.dir / "error.log").touch()  # a skipped test starts no nginx
+        yield nginx
+        assert "signal 11" not in nginx.log() and "signal 6" not in nginx.log()
+
+
+@contextlib.contextmanager
+def running_cluster(backend_port):
+    """Yields (nginx, cluster) when nginx routes the service `web` and the site shop.example to the backend."""
+    with isolated_nginx() as nginx:
         # Some tests start the node with an empty state directory, and so with a new key under the same name.
         write_token(nginx.dir / "nginx.token", nginx.dir / "root.key", "--roles", "nginx", "--ephemeral")
         port, = free_ports(1)
@@ -60,7 +70,6 @@ def running_cluster(backend_port):
             until("nginx routes the service", lambda: nginx.get("/app") == (200, str(backend_port)))
             until("nginx routes the site", lambda: nginx.get("/", "shop.example")[0] == 200)
             yield nginx, cluster
-            assert "signal 11" not in nginx.log() and "signal 6" not in nginx.log()
         finally:
             print(cluster.log()[-3000:], file=sys.stderr)
             cluster.kill()

@@ -1,5 +1,4 @@
-"""Tests nginx as a cluster member. The tests are the steps of one scenario: they share one nginx and one cluster,
-and a step can depend on the state that the steps above it have left."""
+"""Tests nginx as a cluster member. The tests share no nginx and no cluster."""
 
 import concurrent.futures
 import contextlib
@@ -22,7 +21,7 @@ import pytest
 
 from cluster import HIVEMIND
 from nginx import CONFIG, Load, alive, expect, free_ports, node_pid, until
-from nginx_cluster import NODE_USER
+from nginx_cluster import NODE_USER, isolated_nginx
 from nginx_https import check_certificates
 from nginx_program import nginx_version
 from paths import CLOCK_LIBRARY
@@ -64,15 +63,23 @@ def follows(nginx, cluster, port):
 @pytest.fixture
 def nginx(nginx_and_cluster):
     nginx, _ = nginx_and_cluster
-    yield nginx
-    print(nginx.log()[-6000:], file=sys.stderr)  # pytest shows this output if the test has failed
+    until("the node is ready", lambda: 'msg="ready"' in nginx.log())
+    table = pathlib.Path(nginx.values["state"], "table")
+    until("the site is in the saved table", lambda: table.exists() and b"shop.example" in table.read_bytes())
+    return nginx
 
 
 @pytest.fixture
 def cluster(nginx_and_cluster):
     _, cluster = nginx_and_cluster
-    yield cluster
-    print(cluster.log()[-3000:], file=sys.stderr)
+    return cluster
+
+
+@pytest.fixture
+def unstarted_nginx():
+    """An nginx without a cluster. It saves the time of a join."""
+    with isolated_nginx() as nginx:
+        yield nginx
 
 
 def test_nginx_joins_and_follows_service_changes(nginx, cluster, ports):
@@ -109,7 +116,7 @@ def test_a_killed_node_rejoins_without_failed_requests(nginx, cluster, ports):
 
 def test_a_reload_restarts_the_node_without_failed_requests(nginx, cluster, ports):
     with Load(nginx, "/", "shop.example") as load:
-        for ready, state in (3, "state"), (4, "moved"):  # the same node, then one that is new
+        for ready, state in (2, "state"), (3, "moved"):  # the same node, then one that is new
             old = node_pid(nginx)
             nginx.values["state"] = f"{nginx.dir}/{state}"
             nginx.write(CONFIG)
@@ -254,6 +261,10 @@ def test_workers_cannot_modify_the_table_or_control_the_node(nginx, cluster, por
 @pytest.mark.needs("ptrace")  # to look for keys; without it the node's user has changed, too
 def test_sites_are_served_with_cluster_certificates(nginx, cluster, ports):
     check_certificates(HIVEMIND, nginx, cluster, ports)
+    command = [HIVEMIND, "leave", "--socket", nginx.dir / "node.sock"]
+    remove = [HIVEMIND, "https", "remove", "*.wiki.example", *command[2:]]  # the last certificate, for which `leave` was refused
+    until("there is none", lambda: subprocess.run(remove, check=False, capture_output=True).returncode == 3)
+    until("it may leave now", lambda: subprocess.run(command, check=False, capture_output=True, timeout=15).returncode == 0)
 
 
 @pytest.mark.needs("ptrace")
@@ -301,8 +312,6 @@ def test_a_reload_without_the_module_leaves_the_cluster(nginx, cluster, ports):
 def test_leave_keeps_the_table_and_a_reload_rejoins(nginx, cluster, ports):
     """Whoever has it leave is told that its table stays; a reload has it join again."""
     command = [HIVEMIND, "leave", "--socket", nginx.dir / "node.sock"]
-    remove = [HIVEMIND, "https", "remove", "*.wiki.example", *command[2:]]  # of test_sites_are_served_with_cluster_certificates: it would be lost
-    until("there is none", lambda: subprocess.run(remove, check=False, capture_output=True).returncode == 3)
     until("it is a member, and leaves", lambda: subprocess.run(command, check=False, capture_output=True, timeout=15).returncode == 0)
     until("it is told", lambda: "the node has left the cluster" in nginx.log())
     status = subprocess.run([HIVEMIND, "status", *command[2:]], check=False, capture_output=True, text=True, timeout=15)
@@ -499,8 +508,9 @@ def test_nginx_serves_its_saved_table_without_the_cluster(nginx, cluster, ports)
     nginx.stop()
 
 
-def test_a_node_that_was_never_admitted_exits_immediately(nginx, cluster, ports):
+def test_a_node_that_was_never_admitted_exits_immediately(unstarted_nginx):
     """A node that was never let in ends at once, so that the next one gets its port."""
+    nginx = unstarted_nginx
     nginx.write(CONFIG.replace("%(state)s", "%(dir)s/state-alone").replace("%(join)s", "127.0.0.1:1"))
     nginx.start()
     until("its node runs", lambda: answers(nginx, "--socket", nginx.dir / "node.sock", name="test-nginx"))
@@ -537,8 +547,9 @@ def config_without_socket(nginx, user=None):
 
 
 @pytest.mark.needs("mounts")  # for a /run of its own
-def test_root_creates_the_control_socket_for_unprivileged_processes(nginx, cluster, ports):
+def test_root_creates_the_control_socket_for_unprivileged_processes(unstarted_nginx):
     """Its workers and its node have users that may write nothing in /run/hivemind."""
+    nginx = unstarted_nginx
     nginx.write(config_without_socket(nginx, "www-data"))
     # A test of the configuration and a signal make nothing; what a dead process left is replaced.
     subprocess.run(nginx.command("-t"), check=True, stderr=subprocess.DEVNULL)
@@ -586,6 +597,8 @@ def upgrade(nginx):
 
 def test_only_a_stale_control_socket_is_replaced(nginx, cluster, ports):
     """What a killed nginx left is replaced; what another one answers on stays its own."""
+    nginx.stop()
+    cluster.kill()
     nginx.write(CONFIG)
     path = nginx.dir / "node.sock"
     nginx.start()
@@ -605,8 +618,9 @@ def test_only_a_stale_control_socket_is_replaced(nginx, cluster, ports):
     assert not path.exists()
 
 
-def test_an_unprivileged_nginx_uses_the_runtime_directory(nginx, cluster, ports):
+def test_an_unprivileged_nginx_uses_the_runtime_directory(unstarted_nginx):
     """Where /run/hivemind is not for it, it is found in $XDG_RUNTIME_DIR."""
+    nginx = unstarted_nginx
     user = pwd.getpwnam("nobody") if os.geteuid() == 0 else None
     if os.access("/run/hivemind", os.W_OK) and not user:
         pytest.skip("this user may write in /run/hivemind")
