@@ -44,12 +44,12 @@ def check_settings_are_refused(tree, names):
     with Cluster() as cluster:
         for name in names:
             readme = (ROOT / "modules/dns" / name / "README.md").read_text()
+            # The server knows a loadable filter only by its file, as it knows a custom filter.
+            is_loadable = "is_loadable" in (ROOT / "modules/dns" / name / "meson.build").read_text()
+            error = f"unknown key '{name}' in filters" if is_loadable else f"requires the plugin '{name}'"
             for example in re.findall(r"^```yaml\n(.*?)^```", readme, re.M | re.S):
-                if "- plugin:" in example:  # an error about another filter would prevent the attempt to load the plugin
-                    example = re.sub(r"^    - (?!plugin:).*\n", "", example, flags=re.M)
                 node = cluster.add(name, 9610, "dns", "join: [127.0.0.1]\n" + example)
                 result = hivemind("check-config", node.file, program=tree / PROGRAM)
-                error = f"{name}.so" if "- plugin:" in example else f"requires the plugin '{name}'"
                 assert result.returncode == 2 and error in result.stderr, result
 
 
