@@ -8,13 +8,14 @@ capabilities of root in a container unless the test declares more, so a missing 
 The demo and the benchmarks also import this file, so it must not import pytest."""
 
 import functools
+import importlib
 import os
 import shutil
 import subprocess
 import sys
 
 from nginx_program import NGINX
-from paths import BUILD, NGINX_MODULE
+from paths import BUILD, NGINX_MODULE, ROOT
 
 PATH = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
 EXIT_SKIPPED = 77
@@ -61,6 +62,13 @@ def skip(reason):
         pytest.skip(reason)
     print(f"skipped: {reason}", flush=True)
     sys.exit(EXIT_SKIPPED)
+
+
+def import_module_helper(module, name):
+    """Imports a test helper of an optional module. Skips the test if the module was deleted from the tree."""
+    if not (ROOT / "modules" / module).exists():
+        skip(f"needs the module {module}")
+    return importlib.import_module(name)
 
 
 def require(*requirements):

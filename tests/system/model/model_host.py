@@ -2,7 +2,6 @@
 
 import contextlib
 import http.client
-import importlib
 import json
 import os
 import signal
@@ -11,19 +10,8 @@ import requirements
 from cluster import DEADLINE_S, free_ports, hivemind, until
 from model_http import Application
 from model_names import CONSUL_HOSTS, HOSTS, PORTS, address_of
-from paths import ROOT
 
 API_TOKEN = "1" * 32
-
-
-def import_container_helper(name):
-    """Imports a test helper of the optional module `containers`. Skips the scenario if that module was deleted."""
-    try:
-        return importlib.import_module(name)
-    except ModuleNotFoundError as error:
-        if error.name == name and not (ROOT / "modules/containers").exists():
-            requirements.skip("the scenario requires the module `containers`")
-        raise
 
 
 class Host:
@@ -105,14 +93,14 @@ class Host:
     # ---- containers ----
 
     def start_reader(self):
-        reader = import_container_helper("container_reader").reader
+        reader = requirements.import_module_helper("containers", "container_reader").reader
         self.reader.close()
         self.reader.enter_context(reader(self.node.cluster, self.node, self.engine.server_address))
 
     def run_container(self, step):
         """The applications are threads of this process, so this process is the main process of every container."""
         if not self.engine:
-            self.engine = import_container_helper("fake_engine").Engine(self.node.dir / "engine.sock")
+            self.engine = requirements.import_module_helper("containers", "fake_engine").Engine(self.node.dir / "engine.sock")
             self.stack.callback(self.engine.close)
             self.start_reader()
         port = self.ports[step.words[1]]

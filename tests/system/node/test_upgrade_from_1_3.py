@@ -12,8 +12,8 @@ import time
 import pytest
 
 import previous_release
+import requirements
 from cluster import BUILD, DEADLINE_S, ENVIRONMENT, free_ports, hivemind, until
-from fake_engine import Engine
 from manual_blocks import read_blocks
 from paths import ROOT
 from secure import run_ok, run_refused
@@ -115,7 +115,8 @@ class Containers:
     def __init__(self, cluster, host):
         self.cluster, self.host = cluster, host
         self.path = cluster.dir / "engine.sock"
-        self.engine = cluster.cleanup.enter_context(contextlib.closing(Engine(self.path)))
+        fake_engine = requirements.import_module_helper("containers", "fake_engine")
+        self.engine = cluster.cleanup.enter_context(contextlib.closing(fake_engine.Engine(self.path)))
         self.name = self.reader = None
         self.restart_reader(host)
         cluster.cleanup.callback(self.stop_reader)
