@@ -231,6 +231,10 @@ static bool is_vote_needed(const struct cluster_node *leader, const struct clust
     if (target->slot >= cluster->control_count) {
         return false;
     }
+    /* A log has its voters as soon as its creation is proposed, but no replica yet. */
+    if (HM_FIND(cluster->writers, WRITERS, writer, writer->requested && !writer->made)) {
+        return true;
+    }
     HM_EACH(cluster->nodes, cluster->control_count, control) {
         for (size_t i = 0; i < WRITERS && control->runs; i++) {
             const struct hm_named_log *replica =
@@ -257,6 +261,12 @@ static void revoke_or_reinstall(struct cluster *cluster, struct cluster_node *le
         const struct hm_name *name = &cluster->nodes[slot].config.name;
         if (is_vote_needed(leader, &cluster->nodes[slot])) {
             sim_trace(world, "%s: not revoked, because a log needs its vote", name->text);
+            return;
+        }
+        /* If a recovery has lost a reinstallation, the name stands for the previous key. The
+         * machine would then need a new token, but the operator reinstalls only machines with a
+         * revoked key. */
+        if (cluster->recoveries && cluster->nodes[slot].may_be_revoked) {
             return;
         }
         cluster->nodes[slot].may_be_revoked = true;
