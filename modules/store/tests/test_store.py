@@ -668,8 +668,9 @@ def test_a_replica_recovers_from_an_old_or_lost_disk():
         file.with_name(f"{file.name}-wal").unlink(missing_ok=True)
         file.write_bytes(file.read_bytes()[:100] + b"no database" * 1000)
         c.start()
+        # Until the node has opened its file, another replica answers for the node.
+        until("the damaged file is set aside", lambda: list((c.data / "store").glob("*.damaged")))
         until("the damaged file is copied anew", lambda: exported(a) == exported(c) != [])
-        assert list((c.data / "store").glob("*.damaged"))
         lines = "".join(json.dumps({"put": f"large:{i}", "row": {"x": "x" * 400000}}) + "\n" for i in range(20))
         subprocess.run([HIVEMIND, "store", "import", "blog", "--socket", c.socket], input=lines, text=True, env=ENVIRONMENT, check=True)
         until("its file has them", lambda: len(own_keys(c)) >= 20 and file.stat().st_size > 5e6)
