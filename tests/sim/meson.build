@@ -93,6 +93,6 @@ foreach path : run_command('sh', '-c', 'sed -n "s/^== //p" "$@" | sort -u', 'sh'
 endforeach
 sim_planted = executable('sim_planted', sim_sources, 'planted.c', '../unit/log/raft/raft_cluster.c',
   planted.process(sim_planted_sources, preserve_path_from: meson.project_source_root()),
-  c_args: '-DHM_PLANTED', link_args: sim_link, dependencies: [node, output, sim_deps])
+  c_args: '-DHM_PLANTED', link_args: sim_link, dependencies: [node, output, names, sim_deps])
 plain_tests += [sim, sim_planted, scale]
 test('sim_planted', sim_planted, args: ['--planted'], suite: 'plain_simulations', timeout: 240)
