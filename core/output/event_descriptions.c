@@ -425,7 +425,11 @@ static json_t *make_records_details(const struct hm_event_hosts *hosts,
     for (uint32_t i = 0; i < count && i < PRINTED_RECORDS_MAX; i++) {
         json_array_append_new(records, make_record_details(hosts, &changes[i]));
     }
-    return json_pack("{s:o}", "records", records);
+    json_t *details = json_pack("{s:o}", "records", records);
+    if (count > PRINTED_RECORDS_MAX) {
+        json_object_set_new(details, "omitted_records", json_integer(count - PRINTED_RECORDS_MAX));
+    }
+    return details;
 }
 
 /* Returns NULL if the event has no details. */

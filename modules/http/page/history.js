@@ -43,7 +43,8 @@ function tell({kind, host, summary = "", details = {}}, known, sites) {
             if (scope === "vhosts") sites[deleted ? "delete" : "set"](key, service);
         }
         const told = details.records.map(record => RECORDS.get(record.scope)?.(record)).filter(Boolean);
-        return told.length ? ["rest", told.join("; ")] : null;
+        const omitted = details.omitted_records ? `; ${details.omitted_records.toLocaleString("en")} more ${details.omitted_records === 1 ? "record" : "records"} not shown` : "";
+        return told.length ? ["rest", told.join("; ") + omitted] : null;
     }
     const place = ` (${known.addr ? `address ${ipOf(known.addr)}; ` : ""}roles: ${known.roles.join(", ")})`;
     return {

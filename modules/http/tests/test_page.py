@@ -356,6 +356,14 @@ def test_the_timeline_shows_the_last_15_events(node, browser):
 
 
 @with_page(company)
+def test_the_timeline_counts_omitted_records(node, browser):
+    browser.until("$('link').innerText == 'live'")
+    records = [{"scope": "control.sites", "key": f"s{number}.example"} for number in range(8)]
+    node.happen("records_changed", "web-1", "a large change", 0, details={"records": records, "omitted_records": 32})
+    browser.until("$('timeline').innerText.includes('s7.example changed; 32 more records not shown')")
+
+
+@with_page(company)
 def test_reboot_is_not_a_failure(node, browser):
     browser.until("$('link').innerText == 'live'")
     node.shut_down("web-2")

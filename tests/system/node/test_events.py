@@ -9,6 +9,7 @@ import subprocess
 
 from cluster import BUILD, Cluster, free_ports, until
 from paths import ROOT
+from site_file import apply, site
 
 HANDLER = """#!/bin/sh
 # Reads whole lines, as handlers do. Writes in one go: others may write at the same moment.
@@ -170,6 +171,19 @@ def test_commands_that_fail_are_counted():
         counts("done=3 failed=2")
         assert node.logged(f'"cannot run command" module=webhook command={command} why="No such file or directory"')
         assert sorted((cluster.dir / "said").read_text().split()) == ["bad", "good", "good"]
+
+
+def test_a_large_change_says_how_many_records_are_omitted():
+    with Cluster() as cluster:
+        node = cluster.add("one", *free_ports(1), "control, host", "control: {bootstrap: true}\n").start()
+        until("the node is healthy", node.is_healthy)
+        apply(node, *(site(f"s{number}.example", "shop") for number in range(20)))
+        apply(node, site("single.example", "blog"))
+        events = [json.loads(line) for line in node.cli("events", "--format", "json").stdout.splitlines()]
+        large, small = [event for event in events if "control.sites" in event["summary"] or "site_uses" in event["summary"]]
+        omitted = large["details"]["omitted_records"]
+        assert len(large["details"]["records"]) == 8 and omitted >= 12 and large["summary"].endswith(f"; and {omitted} more"), large
+        assert "omitted_records" not in small["details"], small
 
 
 def test_bad_events_are_refused():
