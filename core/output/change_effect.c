@@ -277,17 +277,36 @@ static void add_other_instances(struct hm_change_effect *effect,
     }
 }
 
-static void describe_loss(const struct hm_name *service, const struct hm_loss *loss,
+/* Appends how to undo the loss of a site's last instance. `announce` prints this advice too, so the
+ * advice names the option that makes the difference. */
+static void advise_on_lost_site(const struct affected_service *service, struct hm_bytes vhost,
+                                struct hm_buf *out)
+{
+    const struct hm_site_instances *site = hm_service_availability_find(&service->before, vhost);
+    hm_buf_printf(out, "To restore the site, announce %s ", service->name.text);
+    if (site && site->traits & HM_SITE_DECLARED) {
+        hm_buf_append_text(out, "without --vhost");
+    } else {
+        hm_buf_printf(out, "with --vhost %.*s", HM_TEXT(vhost));
+    }
+}
+
+static void describe_loss(const struct affected_service *service, const struct hm_loss *loss,
                           struct hm_buf *out)
 {
-    hm_buf_printf(out, "no instance of %s is left", service->text);
+    hm_buf_printf(out, "no instance of %s is left", service->name.text);
     if (loss->vhost.size) {
-        hm_buf_printf(out, " for %.*s, so the site", HM_TEXT(loss->vhost));
+        hm_buf_printf(out, " for %.*s, so the site is unavailable", HM_TEXT(loss->vhost));
     } else {
-        hm_buf_append_text(out, " for new clients, so the service");
+        hm_buf_append_text(out, " for new clients, so the service is unavailable");
     }
-    hm_buf_printf(out, " is unavailable: %s. %s\n", hm_cause_text(loss->cause),
-                  hm_cause_remedy(loss->cause));
+    if (loss->cause != HM_CAUSE_NO_INSTANCE) {
+        hm_buf_printf(out, ": %s. %s", hm_cause_text(loss->cause), hm_cause_remedy(loss->cause));
+    } else if (loss->vhost.size) {
+        hm_buf_append_text(out, ". ");
+        advise_on_lost_site(service, loss->vhost, out);
+    }
+    hm_put_u8(out, '\n');
 }
 
 static void add_own_instances(const struct hm_change_effect *effect,
@@ -310,7 +329,7 @@ static void add_losses(struct hm_change_effect *effect, const struct affected_se
     hm_availability_losses(&service->before, &service->after, &losses);
     hm_show_losses(&service->name, &losses, effect->losses);
     HM_EACH(losses.items, losses.count, loss) {
-        describe_loss(&service->name, loss, &effect->warnings);
+        describe_loss(service, loss, &effect->warnings);
     }
 }
 

@@ -22,9 +22,9 @@ static const struct {
 } causes[] = {
     [HM_CAUSE_NONE] = {"none", "the cause is not known", "Run `hivemind doctor`"},
     [HM_CAUSE_NO_INSTANCE] = {"no_instance", "no host announces it",
-                              "If it is still needed, run `hivemind announce`"},
+                              "Add an instance that serves this name"},
     [HM_CAUSE_DRAINED] = {"drained", "all its instances are drained",
-                          "To restore it, run `hivemind undrain`"},
+                          "To end the drain, run `hivemind undrain`"},
     [HM_CAUSE_WAITING] = {"waiting", "its instances have not passed their health checks yet",
                           "Start the application, or correct the check"},
     [HM_CAUSE_UNHEALTHY] = {"unhealthy", "its remaining instances fail their health checks",

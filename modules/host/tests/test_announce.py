@@ -138,6 +138,19 @@ def test_a_replacement_needs_force_to_take_the_last_instance_from_a_declared_sit
         expect_report(node, "announce api 8082 --vhost api.example --force", "OK")
 
 
+def test_a_lost_site_is_reported_with_the_option_that_restores_it():
+    with single_node() as node:
+        force(node, site("shop.example", "shop"))
+        for command in "announce shop 8080", "announce blog 8081 --vhost blog.example":
+            expect_report(node, command, "OK")
+        for command, advice in (("announce blog 8081 --vhost news.example", "announce blog with --vhost blog.example\n"),
+                                ("announce shop 8080 --vhost new.example --force", "announce shop without --vhost\n"),
+                                ("withdraw blog", "announce blog with --vhost news.example\n")):
+            done = node.cli(command)
+            assert f"so the site is unavailable. To restore the site, {advice}" in done.stderr, done
+            assert "`hivemind announce`" not in done.stderr, done
+
+
 def test_a_replacement_reports_the_settings_that_it_drops():
     with single_node() as node:
         def dropped_by(options):
