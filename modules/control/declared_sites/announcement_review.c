@@ -11,7 +11,7 @@
 
 /* No further virtual host is reviewed after this many bytes of the reply. */
 #define REPLY_BYTES_MAX 4096u
-/* The review of a replacement ends after this many losses, declarations or compared names. */
+/* A review ends after this many losses, declarations or compared names. */
 #define LOSSES_MAX       4u
 #define DECLARATIONS_MAX 4096u
 #define COMPARISONS_MAX  1000000u
@@ -30,21 +30,41 @@ static bool find_served_rules(const struct hm_records *records, const struct hm_
                                   hm_tags_required_traits(instance->tags, instance->tags_count));
 }
 
-/* Returns true if an allowlist or a login restricts the name, or a path that its own service
- * receives. */
-static bool restricts_own_service(const struct hm_name_rules *rules)
+/* Returns true if an allowlist or a login restricts a site of the service, or a route whose paths
+ * the service receives. */
+static bool restricts_service(const struct hm_name_rules *rules, const struct hm_name *service)
 {
     const struct hm_site_declaration *site = &rules->site;
     HM_EACH(site->routes, site->routes_count, route) {
-        const struct hm_name *service =
+        const struct hm_name *target =
             hm_site_service_of(site, hm_site_find_route(site, route->prefix));
         bool restricts =
             hm_site_route_has_allowlist(route) || hm_site_options_login(&route->options);
-        if (restricts && hm_name_equal(service, &site->service)) {
+        if (restricts && hm_name_equal_nocase(target, service)) {
             return true;
         }
     }
-    return rules->target.size == 0 && !hm_site_allow_is_public(hm_site_service_allow(site));
+    return rules->target.size == 0 && hm_name_equal_nocase(&site->service, service) &&
+           !hm_site_allow_is_public(hm_site_service_allow(site));
+}
+
+/* Returns a declared name that restricts the service, or an empty value. */
+static struct hm_bytes find_restricting_site(const struct hm_records *records,
+                                             const struct hm_name *service)
+{
+    static const enum hm_site_use uses[] = {HM_SITE_USE_SITE, HM_SITE_USE_ROUTE};
+    HM_EACH(uses, HM_COUNT(uses), use) {
+        struct hm_range sites = hm_site_uses_of(records, service, *use);
+        for (size_t i = sites.first; i < sites.end && i - sites.first < DECLARATIONS_MAX; i++) {
+            HM_LOCAL(hm_arena, arena);
+            struct hm_bytes name = hm_site_use_name(records->items[i]->key);
+            const struct hm_name_rules rules = hm_site_rules_of(records, name, service, &arena);
+            if (restricts_service(&rules, service)) {
+                return name;
+            }
+        }
+    }
+    return (struct hm_bytes){0};
 }
 
 static void review_names(const struct hm_records *records, const struct hm_service *instance,
@@ -60,7 +80,7 @@ static void review_names(const struct hm_records *records, const struct hm_servi
         }
         if (rules.source.size == 0) {
             undeclared = name;
-        } else if (restricts_own_service(&rules)) {
+        } else if (restricts_service(&rules, &instance->name)) {
             restricted = name;
         } else if (rules.target.size && out->size < REPLY_BYTES_MAX) {
             hm_buf_printf(out,
@@ -69,10 +89,14 @@ static void review_names(const struct hm_records *records, const struct hm_servi
                           HM_TEXT(name), HM_TEXT(rules.target));
         }
     }
-    if (restricted.size && undeclared.size) {
+    if (undeclared.size && restricted.size == 0) {
+        restricted = find_restricting_site(records, &instance->name);
+    }
+    if (undeclared.size && restricted.size) {
         hm_buf_printf(out,
                       "%.*s is not declared, so it is public, and reaches this instance without "
-                      "the restrictions of %.*s. Declare the name in the site file, or omit it\n",
+                      "the restrictions of %.*s. Declare the name in the site file, or announce "
+                      "the service again without that --vhost\n",
                       HM_TEXT(undeclared), HM_TEXT(restricted));
     }
 }

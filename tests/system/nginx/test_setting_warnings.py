@@ -62,6 +62,18 @@ def test_announce_describes_the_rules_of_its_names(node):
     assert "not declared" not in output
 
 
+def test_an_undeclared_name_for_a_restricted_service_causes_a_warning(node):
+    force(node, site("www.corp.internal", "shop", route("/admin", allow=["private"]), route("/api", "api"),
+                     route("/metrics", "metrics", allow=["private"])),
+          site("blog.corp.internal", "blog"), site("*.apps.corp.internal", "previews", allow=["private"]))
+    warning = "is public, and reaches this instance without the restrictions of www.corp.internal"
+    assert f"store.corp.internal is not declared, so it {warning}" in announce(node, "shop 8090 --vhost store.corp.internal")
+    assert warning in announce(node, "metrics 8091 --vhost metrics.corp.internal")
+    for harmless in ("shop 8092", "shop 8093 --vhost www.corp.internal", "shop 8094 --vhost pr1.apps.corp.internal",
+                     "api 8095 --vhost api.corp.internal", "blog 8096 --vhost news.corp.internal"):
+        assert "not declared" not in announce(node, harmless), harmless
+
+
 def test_a_port_shared_by_public_and_restricted_services_causes_a_warning(node):
     warning = "the public service web shares 127.0.0.1:8081 with the restricted service wiki"
     force(node, site("wiki.corp.internal", "wiki", allow=["private"]))
