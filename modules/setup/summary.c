@@ -87,33 +87,50 @@ static void print_page(const struct hm_setup_plan *plan)
     }
 }
 
-static void print_next(const struct hm_setup_plan *plan)
+/* Prints commands that look up LABEL.ZONE, and that request the name if it is a site. */
+static void print_test(const struct hm_setup_plan *plan, const char *label, bool is_site)
 {
     const char *zone = plan->zones[0];
     bool brackets = plan->own.family == 6;
     const char *own = HM_IP_TEXT(&plan->own);
-    if (!(plan->roles & (HM_SETUP_DNS | HM_SETUP_NGINX))) {
-        return;
-    }
-    printf("  add a service:   hivemind announce web 8080%s%s\n"
-           "  test it:         ",
-           plan->roles & HM_SETUP_NGINX ? " --vhost web." : "",
-           plan->roles & HM_SETUP_NGINX ? zone : "");
+    printf("  test it:         ");
     if (plan->roles & HM_SETUP_DNS) {
         printf("dig @%s ", own);
         if (has_needless_alternate_port(plan)) {
             printf("-p %u ", plan->dns.port);
         }
-        printf("web.%s", zone);
+        printf("%s.%s", label, zone);
     }
-    if (plan->roles & HM_SETUP_NGINX) {
-        printf("%scurl -H 'Host: web.%s' http://%s%s%s", plan->roles & HM_SETUP_DNS ? "      " : "",
-               zone, brackets ? "[" : "", own, brackets ? "]" : "");
+    if (is_site) {
+        printf("%scurl -H 'Host: %s.%s' http://%s%s%s", plan->roles & HM_SETUP_DNS ? "      " : "",
+               label, zone, brackets ? "[" : "", own, brackets ? "]" : "");
         if (plan->http_port != 80) {
             printf(":%u", plan->http_port);
         }
     }
     putchar('\n');
+}
+
+static void print_next(const struct hm_setup_plan *plan)
+{
+    if (!(plan->roles & (HM_SETUP_DNS | HM_SETUP_NGINX))) {
+        return;
+    }
+    puts("  add a service:   hivemind announce web 8080");
+    /* In an existing cluster, the example could replace the rules of a real site. */
+    if (plan->roles & HM_SETUP_NGINX && hm_setup_bootstraps(plan)) {
+        printf("  add a site:      echo 'sites: [{name: www.%s, service: web, allow: any}]' | "
+               "hivemind site apply -\n",
+               plan->zones[0]);
+        print_test(plan, "www", true);
+    } else {
+        if (plan->roles & HM_SETUP_DNS) {
+            print_test(plan, "web", false);
+        }
+        if (plan->roles & HM_SETUP_NGINX) {
+            puts("  add a site:      see `hivemind help declared-sites`");
+        }
+    }
     if (plan->roles & HM_SETUP_NGINX && !(plan->roles & HM_SETUP_VIP) &&
         plan->request->join_count) {
         printf("  for failover:    run `hivemind role add vip` on every machine that runs nginx, "

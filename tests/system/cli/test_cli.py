@@ -696,10 +696,10 @@ def test_dev_runs_a_temporary_node_that_serves_services():
             # Its program has ended, and no virtual host leads to it.
             done = expect(0, "announce", "--socket", path, "wiki", port)
             assert f"nothing listens on port {port}. Connections to wiki will fail" in done.stderr, done
-            assert ("add --vhost wiki.home.arpa" in done.stdout) == bool(nginx), done
+            assert ("declare a site" in done.stdout) == bool(nginx), done
             assert "to serve it" not in done.stdout, "an upstream can proxy to a service without a virtual host"
             done = expect(0, "announce", "--socket", path, "web", port, "--weight", 2)
-            assert "and add: --vhost www.home.arpa" in done.stderr and "add --vhost" not in done.stdout, done
+            assert "and add: --vhost www.home.arpa" in done.stderr and "declare a site" not in done.stdout, done
             expect(0, "drain", "--socket", path)
             done = expect(0, "announce", "--socket", path, "web", port, "--vhost", "WWW.home.arpa")
             assert "web is drained" in done.stderr and "--vhost" not in done.stderr, done

@@ -24,7 +24,7 @@ from speed_goals import report_speed
 
 pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
-SITE = "web.home.arpa"
+SITE = "www.home.arpa"
 PICTURE = ROOT / "docs" / "first-minute.svg"
 FILES = "/etc/hivemind /etc/nginx /etc/dnsmasq.d /etc/systemd/resolved.conf.d"
 
@@ -71,6 +71,7 @@ def check_second_run(host):
     before = state(host)
     done = host.run("hivemind init")
     assert "nothing to change" in done.stdout, done.stdout
+    assert "site apply" not in done.stdout, "the example would replace the rules of an existing site"
     assert state(host) == before, (before, state(host))
 
 
@@ -78,9 +79,10 @@ def show_first_minute(host, output):
     """The picture of the README: `init`, and what it proposes to try."""
     until("nginx has passed its check", lambda: " passing " in host.run("hivemind services").stdout)
     session = [("hivemind init", output)]
-    for command in f"hivemind announce web 8080 --vhost {SITE}", "hivemind services":
+    for command in re.findall(r"^  add a (?:service|site): +(.*)", output, re.M):
         session.append((command, host.run(command).stdout))
-    for command in f"dig +short @{ADDRESS} {SITE}", f"curl -H 'Host: {SITE}' http://{ADDRESS}":
+    for command in re.search(r"^  test it: +(dig .*?) +(curl .*)", output, re.M).groups():
+        command = command.replace("dig ", "dig +short ")
         session.append((command, subprocess.run(["sh", "-c", command], check=True, text=True, stdout=subprocess.PIPE,
                                                 stderr=subprocess.DEVNULL).stdout))
     return terminal.draw(session)
@@ -99,7 +101,7 @@ def test_init_sets_up_the_first_machine():
         took = time.monotonic() - start
         assert is_answered("one.host.home.arpa"), "it waits for that"
         assert query_loopback(one, "one.host.home.arpa") == f"{ADDRESS}\n"
-        assert output.index("hivemind announce web 8080") < output.index("dig @10.9.0.1 web.home.arpa"), output
+        assert output.index("hivemind announce web 8080\n") < output.index("site apply") < output.index(f"dig @10.9.0.1 {SITE}"), output
         assert fetch(SITE)[0] == 404, "nginx answers for the zone, and knows no such site yet"
         assert "Welcome to nginx" in fetch(ADDRESS)[1], "other sites stay as they are"
         names = re.findall(r"server_name (\S+);", one.read("/etc/nginx/conf.d/hivemind.conf"))
@@ -125,7 +127,7 @@ def test_init_sets_up_the_first_machine():
         until("nginx closes idle connections before applications do, or a POST would meet one that is just closed",
               lambda: not re.search(r":1F90 01 ", one.run("cat /proc/net/tcp").stdout), 10)  # established, to port 8080
         output = one.run("hivemind announce plain 8080 && hivemind withdraw plain").stdout
-        assert "add --vhost plain.home.arpa" in output and "no requests" not in output, output
+        assert "declare a site" in output and "no requests" not in output, output
         done = one.run("hivemind announce own 80 --vhost own.home.arpa && hivemind withdraw own")
         assert "no `server` block for own.home.arpa" in done.stderr, done
 

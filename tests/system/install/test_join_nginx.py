@@ -29,7 +29,8 @@ def test_nginx_can_join_after_its_machine():
         command = re.search(r"reverse proxy: .*\n +(.*)", output)[1]
         output = second.run(command, check=False, timeout=30).stderr  # its node may not let an nginx in
         first.run(re.search("`(hivemind allow m2 nginx)`", output)[1])
-        assert "--vhost web.corp.test" in second.run(command).stdout
+        output = second.run(command).stdout
+        assert "`hivemind help declared-sites`" in output and "site apply" not in output and "--vhost" not in output, output
         assert r"corp\.test" in second.run("nginx -T").stdout
         assert "m2-nginx" in [m["name"] for m in read(first, "members --all")["members"]]
         output = second.run("hivemind role remove host", check=False).stderr  # `join` has written that file

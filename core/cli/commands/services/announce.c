@@ -52,7 +52,9 @@ struct arguments {
 };
 
 static const struct argp_option options[] = {
-    {"vhost", 'H', "NAME", 0, "Virtual host that nginx proxies to the service; can be repeated"},
+    {"vhost", 'H', "NAME", 0,
+     "Publish the service under NAME without a site file: for a preview, or for a public site "
+     "without routes, allowlists or logins. Can be repeated"},
     {"internal", KEY_INTERNAL, 0, 0,
      "Serve the virtual hosts only while the site file gives them an IP allowlist"},
     {"sticky", KEY_STICKY, "COOKIE", OPTION_ARG_OPTIONAL,
@@ -339,24 +341,6 @@ static bool is_alone(struct hm_invocation *invocation, const struct hm_name *ser
            reply.instances_reply.instances_count == 1;
 }
 
-/* Returns the first DNS zone that this node serves, or an empty value. */
-static struct hm_bytes find_zone(struct hm_invocation *invocation)
-{
-    struct hm_message reply;
-    const struct hm_message query = HM_MSG(status_query);
-    const struct hm_bytes prefix = hm_bytes_of_text("dns.zone.");
-    struct hm_bytes zone = {0};
-    if (hm_hint_query(&invocation->client, &query, HM_MSG_status_reply, &reply)) {
-        for (uint32_t i = 0; i < reply.status_reply.details_count && zone.size == 0; i++) {
-            struct hm_bytes key = reply.status_reply.details[i].key;
-            if (hm_bytes_has_prefix(key, prefix)) {
-                zone = (struct hm_bytes){key.data + prefix.size, key.size - prefix.size};
-            }
-        }
-    }
-    return zone;
-}
-
 /* Returns true if a declared site or route leads to a service whose instances have no virtual host.
  */
 static bool is_declared_target(struct hm_invocation *invocation, const struct hm_name *service)
@@ -369,13 +353,11 @@ static bool is_declared_target(struct hm_invocation *invocation, const struct hm
            reply.instances_reply.instances_count > 0;
 }
 
-static void hint_at_vhost(struct hm_invocation *invocation, const struct hm_name *service)
+static void hint_at_site(struct hm_invocation *invocation, const struct hm_name *service)
 {
     if (is_alone(invocation, service) && !is_declared_target(invocation, service)) {
-        struct hm_bytes zone = find_zone(invocation);
-        printf("  to give it a virtual host in nginx, declare a site or add --vhost %s.%.*s\n",
-               service->text, zone.size ? (int)zone.size : 4,
-               zone.size ? (const char *)zone.data : "ZONE");
+        puts("  to publish the service through nginx, declare a site: see `hivemind help "
+             "declared-sites`");
     }
 }
 
@@ -551,7 +533,7 @@ static void print_advice(struct hm_invocation *invocation, const struct hm_annou
         warn_loop(announce, &report->addr);
         note_split(invocation, announce);
         if (announce->vhosts_count == 0 && !(before && before->vhosts_count)) {
-            hint_at_vhost(invocation, &announce->service);
+            hint_at_site(invocation, &announce->service);
         }
     }
 }
