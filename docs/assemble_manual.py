@@ -47,12 +47,15 @@ def promote_headings(text):
 def describe_commands(program, group=()):
     """Returns a section with the --help output for each command of `group`, and for the commands below those."""
     sections = ""
-    for usage in re.findall(r"^  ([a-z]\S*(?: \S+)*)  +\S", run(program, *group, "--help"), re.MULTILINE):
-        command = (*group, *re.match(r"[a-z][a-z-]*( [a-z][a-z-]*)*", usage)[0].split())
+    for usage, about in re.findall(r"^  ([a-z]\S*(?: \S+)*)  +(\S.*)", run(program, *group, "--help"), re.MULTILINE):
+        name = re.match(r"[a-z][a-z-]*( [a-z][a-z-]*)*", usage)[0]
+        command = (*group, *name.split())
         heading = "###" if group else "##"
         sections += f"{heading} hivemind {' '.join(command)}\n\n```text\n{run(program, *command, '--help').rstrip()}\n```\n\n"
         if usage.endswith(" COMMAND"):
             sections += describe_commands(program, command)
+        for alias in re.findall(r"\(alias: (\S+)\)", about):
+            sections += f"{heading} hivemind {' '.join((*group, alias))}\n\nAn alias of `hivemind {' '.join(command)}`.\n\n"
     return sections
 
 

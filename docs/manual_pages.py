@@ -120,19 +120,23 @@ def write_commands(group, purpose):
     page = begin(name, 1, VERSION, purpose) + heading("SH", "SYNOPSIS")
     page += rf"\fB{' '.join(['hivemind', *group])} \fICOMMAND\fR [\fIOPTION\fR...]" + "\n"
     page += heading("SH", "DESCRIPTION") + prose(about) + heading("SH", "COMMANDS")
+    aliases = []
     for use, what in lists.items():
         if use.endswith(" COMMAND"):
             page += heading("SS", use) + sentence(what) + f".PP\nSee\n.BR hivemind\\-{use.split()[0]} (1).\n"
             write_commands([use.split()[0]], what)
         else:
             page += write_command(group, use)
+        for alias in re.findall(r"\(alias: (\S+)\)", what):
+            aliases.append(alias)
+            page += heading("SS", alias) + prose(f"An alias of `{use.split()[0]}`.")
     page += heading("SH", "OPTIONS FOR COMMANDS THAT CONNECT TO A NODE") + write_options(
         re.findall(r"^  .*", run_hivemind("status", "--help"), re.MULTILINE), True)
     page += heading("SH", "EXIT STATUS") + entries(EXIT_STATUS)
     if not group:
         topics = dict(line.split("\t") for line in run_hivemind("complete", "hivemind help ").splitlines())
         page += heading("SH", "TOPICS") + prose("`hivemind help TOPIC` prints a section of the manual:")
-        page += entries({topic: about for topic, about in topics.items() if topic not in lists}, sentence)
+        page += entries({topic: about for topic, about in topics.items() if topic not in [*lists, *aliases]}, sentence)
         for title, places in PLACES.items():
             page += heading("SH", title) + entries(places)
     page += heading("SH", "SEE ALSO") + "".join(f".BR hivemind\\-{one} (1),\n" for one in [*groups, *([] if group else ["lite"])])

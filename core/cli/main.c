@@ -23,9 +23,28 @@ static const struct hm_command *const commands[] = {
     &hm_command_schema,       &hm_command_protocol, &hm_command_complete,   NULL,
 };
 
+#define NAMES(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+/* The everyday commands come first. The sections name only the commands of the core and of the
+ * modules that are always built, so a plugin needs no way to choose a section. */
+static const struct hm_help_section sections[] = {
+    {"Set up a cluster", NAMES("init", "join", "token")},
+    {"Publish services",
+     NAMES("announce", "withdraw", "site", "https", "dns", "split", "drain", "undrain")},
+    {"Inspect", NAMES("status", "doctor", "services", "members", "traffic", "events", "metrics")},
+    {"Maintain", NAMES("role", "upgrade", "backup", "restore", "control", "leave", "forget")},
+    {"Control access", NAMES("allow", "revoke", "keygen", "rotate-keys")},
+    {"Configure and develop",
+     NAMES("run", "check-config", "dev", "emit", "log", "schema", "protocol", "version")},
+    {"Optional modules, and plugins in $HIVEMIND_MODULES", NULL},
+    {0},
+};
+
 const struct hm_command hm_command_hivemind = {
-    .doc = "Self-hosted service discovery for nginx and DNS.\v --version prints the version.\n"
+    .doc = "Self-hosted service discovery for nginx and DNS.\v\n"
+           "To read the manual, run `hivemind help topics` or `hivemind help WORD`.\n"
            "Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 unreachable, 5 degraded.",
+    .sections = sections,
     .verbs = commands,
     .module_commands = hm_module_commands,
 };

@@ -17,7 +17,6 @@ const struct hm_command hm_command_control = {
     .help = "inspect, back up and recover the control plane",
     .doc = "Manage the control plane: the control nodes, which commit changes by quorum.",
     .verbs = verbs,
-    .listed_before = "metrics",
 };
 
 static const struct hm_command *const commands[] = {&hm_command_control, &hm_command_upgrade, NULL};

@@ -227,5 +227,4 @@ const struct hm_command hm_command_upgrade = {
     .doc = "Keep a rolling upgrade reversible until you finalize it. These commands install no "
            "packages; see `hivemind help upgrade`.",
     .verbs = verbs,
-    .listed_before = "metrics",
 };

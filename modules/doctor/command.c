@@ -294,7 +294,6 @@ static int run_doctor(struct hm_invocation *invocation)
 
 static const struct hm_command command = {
     .name = "doctor",
-    .listed_before = "metrics",
     .help = "diagnose problems with a node, its machine and the cluster",
     .doc =
         "Check a node, its machine and the cluster, and suggest a fix for each problem.\vThis "

@@ -286,7 +286,6 @@ static const struct hm_command group = {
     .help = "register, check and release unique names for applications",
     .doc = "Manage unique names for applications. Control nodes with role names store the names.",
     .verbs = verbs,
-    .listed_before = "doctor",
 };
 
 const struct hm_commands hm_names_commands = {

@@ -16,7 +16,6 @@ static int run_backup(struct hm_invocation *invocation)
 
 const struct hm_command hm_command_backup = {
     .name = "backup",
-    .listed_before = "doctor",
     .help = "run the daily backup now",
     .doc = "Run the daily backup now. Run this command as root on a control node. It saves the "
            "control plane, the node key, the rows of all datasets and the Hivemind packages to "

@@ -331,7 +331,6 @@ static int run_dev(struct hm_invocation *invocation)
 
 const struct hm_command hm_command_dev = {
     .name = "dev",
-    .listed_before = "check-config",
     .help = "run a temporary local cluster for testing",
     .doc = "Run a temporary node with the common roles, on free loopback ports and with a new "
            "cluster key. The command prints example commands to try.\vThe node's files are in a "

@@ -231,7 +231,6 @@ static int run_forget(struct hm_invocation *invocation)
 
 const struct hm_command hm_command_forget = {
     .name = "forget",
-    .listed_before = "doctor",
     .words = "NAME",
     .help = "stop reporting a permanently lost machine or service",
     .doc =

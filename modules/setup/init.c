@@ -316,7 +316,6 @@ static int run_init(struct hm_invocation *invocation)
 
 const struct hm_command hm_command_init = {
     .name = "init",
-    .listed_before = "token",
     .help = "set up this machine as the first node of a cluster",
     .doc = "Set up this machine as the first node of a new cluster. The command writes the "
            "configuration and the cluster key, starts the node and nginx, configures the local "
@@ -333,7 +332,6 @@ const struct hm_command hm_command_init = {
 
 const struct hm_command hm_command_restore = {
     .name = "restore",
-    .listed_before = "doctor",
     .words = "BACKUP",
     .help = "restore a cluster that has lost all control nodes",
     .doc =

@@ -755,7 +755,6 @@ static int run_join(struct hm_invocation *invocation)
 
 const struct hm_command hm_command_join = {
     .name = "join",
-    .listed_before = "token",
     .words = "[TOKEN|-]",
     .help = "set up this machine as a node of an existing cluster",
     .doc = "Set up this machine as a node of an existing cluster. Create the token with `hivemind "

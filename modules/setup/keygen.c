@@ -129,7 +129,6 @@ static int run_keygen(struct hm_invocation *invocation)
 
 const struct hm_command hm_command_keygen = {
     .name = "keygen",
-    .listed_before = "status",
     .help = "generate the key files of a cluster",
     .doc = "Generate the key files of a new cluster (--cluster), or one plain key for the "
            "federation or libhivemind.\vEvery node needs cluster.key. Copy root.key only to "

@@ -170,7 +170,6 @@ static int run_leave(struct hm_invocation *invocation)
 
 const struct hm_command hm_command_leave = {
     .name = "leave",
-    .listed_before = "doctor",
     .help = "leave the cluster and stop the node",
     .doc = "Remove this node from the cluster and stop it.\vTo stop a node temporarily, stop its "
            "systemd service or send SIGTERM instead.",

@@ -69,7 +69,6 @@ static const struct hm_command *const verbs[] = {&list, &add, &remove_role, NULL
 
 const struct hm_command hm_command_role = {
     .name = "role",
-    .listed_before = "run",
     .words = "COMMAND",
     .help = "list, add and remove node roles",
     .doc = "Manage roles, which determine what a node does: control, dns, host, http, names, "

@@ -9,14 +9,12 @@ const struct hm_command hm_command_nodes = {
 
 const struct hm_command hm_command_register = {
     .name = "register",
-    .words = "NAME PORT",
     .help = "register a service (same as announce)",
     .alias_of = &hm_command_announce,
 };
 
 const struct hm_command hm_command_deregister = {
     .name = "deregister",
-    .words = "NAME [PORT]",
     .help = "deregister a service (same as withdraw)",
     .alias_of = &hm_command_withdraw,
 };

@@ -101,6 +101,13 @@ struct hm_operation {
  * request in invocation->own, which is a struct hm_message. */
 void hm_operation_read_parameters(struct hm_invocation *invocation, struct argp_state *state);
 
+/* A section in the help of a group. */
+struct hm_help_section {
+    const char *heading;
+    /* The names of its commands, NULL-terminated. NULL: the commands that no section names. */
+    const char *const *names;
+};
+
 struct hm_command {
     const char *name;
     /* The arguments as help shows them, such as "NAME [DATA|-]", which also determine how many
@@ -109,17 +116,16 @@ struct hm_command {
     const char *help; /* one line, for the list of commands */
     const char *doc;  /* text of --help; \v separates what follows the options. NULL: `help` */
     /* Makes this a group: its commands, NULL-terminated. Of the fields below a group uses only
-     * `hidden` and `module_commands`. */
+     * `hidden`, `sections`, `completions` and `module_commands`. */
     const struct hm_command *const *verbs;
     /* Makes this an alias of another command of the same group, which parses the arguments and
-     * runs. Only `name`, `words` and `help` of the alias are used. */
+     * runs. Help names the alias in the line of that command. Only `name` and `help` of the alias
+     * are used. */
     const struct hm_command *alias_of;
     bool hidden; /* for other programs: help does not list it */
-    /* For a top-level command of a module: the command that follows it in help. NULL, or an unknown
-     * name: it is listed last. Modules are added in the order of their names, so the command must
-     * belong to the core or to an earlier module. */
-    const char *listed_before;
-    bool is_of_role; /* a module's group, which help lists in a separate section */
+    /* For a group: the sections of its help, which end with {0}. NULL: one list, in the order of
+     * `verbs`. */
+    const struct hm_help_section *sections;
     const struct hm_cli_completion *completions; /* for a group; may be NULL */
     /* For a group: returns the NULL-terminated commands of modules, either all of them or only the
      * command called `name`. May be NULL. */

@@ -23,14 +23,21 @@ static int print_use(char *out, size_t size, const struct hm_command *command)
                     command->words ? command->words : "");
 }
 
-/* Returns the index of the command called `name`, or `count` if there is none. */
-static size_t find_index(const struct hm_command *const *commands, size_t count, const char *name)
+/* Returns the command called `name` in a NULL-terminated list, or NULL. */
+static const struct hm_command *find_verb(const struct hm_command *const *verbs, const char *name)
 {
-    size_t index = 0;
-    while (index < count && strcmp(commands[index]->name, name) != 0) {
-        index++;
+    while (*verbs && strcmp((*verbs)->name, name) != 0) {
+        verbs++;
     }
-    return index;
+    return *verbs;
+}
+
+static bool is_one_of(const char *word, const char *const *list)
+{
+    while (*list && strcmp(word, *list) != 0) {
+        list++;
+    }
+    return *list != NULL;
 }
 
 const struct hm_command *const *hm_command_all(const struct hm_command *group)
@@ -47,15 +54,17 @@ const struct hm_command *const *hm_command_all(const struct hm_command *group)
     }
     for (const struct hm_command *const *verb = group->module_commands(NULL);
          *verb && count < COMMANDS_MAX; verb++) {
-        if (find_index(all, count, (*verb)->name) == count) {
-            const char *next = (*verb)->listed_before;
-            size_t index = next ? find_index(all, count, next) : count;
-            memmove(all + index + 1, all + index, (count++ - index) * sizeof *all);
-            all[index] = *verb;
+        if (!find_verb(group->verbs, (*verb)->name)) {
+            all[count++] = *verb;
         }
     }
     all[count] = NULL;
     return all;
+}
+
+static bool has_own_line(const struct hm_command *command)
+{
+    return !command->hidden && !command->alias_of;
 }
 
 static int width_of(const struct hm_command *const *verbs)
@@ -63,7 +72,7 @@ static int width_of(const struct hm_command *const *verbs)
     char use[80];
     int width = 0;
     for (; *verbs; verbs++) {
-        int size = (*verbs)->hidden ? 0 : print_use(use, sizeof use, *verbs);
+        int size = has_own_line(*verbs) ? print_use(use, sizeof use, *verbs) : 0;
         if (size > width) {
             width = size;
         }
@@ -71,52 +80,78 @@ static int width_of(const struct hm_command *const *verbs)
     return width;
 }
 
-/* Prints either the groups of roles or all other commands, after `heading` if there are any. */
-static void print_verbs(const struct hm_command *const *verbs, bool of_roles, const char *heading,
-                        FILE *out)
+/* Appends the line of a command, which is one of `all`. The scripts in docs/ parse the line. */
+static void put_verb(const struct hm_command *const *all, const struct hm_command *command,
+                     struct hm_buf *out)
 {
     char use[80];
-    const int width = width_of(verbs);
-    for (; *verbs; verbs++) {
-        if (!(*verbs)->hidden && (*verbs)->is_of_role == of_roles) {
-            print_use(use, sizeof use, *verbs);
-            fprintf(out, "%s  %-*s  %s\n", heading, width, use, (*verbs)->help);
-            heading = "";
+    if (!has_own_line(command)) {
+        return;
+    }
+    print_use(use, sizeof use, command);
+    hm_buf_printf(out, "  %-*s  %s", width_of(all), use, command->help);
+    for (const struct hm_command *const *verb = all; *verb; verb++) {
+        if ((*verb)->alias_of == command) {
+            hm_buf_printf(out, " (alias: %s)", (*verb)->name);
         }
     }
+    hm_put_u8(out, '\n');
 }
 
-static void print_topics(FILE *out)
+static bool is_in_section(const struct hm_command *group, const char *name)
 {
-    int column = 0;
-    fputs("`hivemind help WORD` searches the headings of the manual.\n"
-          "`hivemind help TOPIC` prints one of these topics:",
-          out);
-    for (const struct hm_topic *topic = hm_topics(); topic->name; topic++) {
-        int size = (int)strlen(topic->name) + 1;
-        bool next = column == 0 || column + size > 76;
-        fprintf(out, "%s %s", next ? "\n   " : "", topic->name);
-        column = next ? size : column + size;
+    for (const struct hm_help_section *section = group->sections; section && section->heading;
+         section++) {
+        if (section->names && is_one_of(name, section->names)) {
+            return true;
+        }
     }
-    fputs("\n", out);
+    return false;
+}
+
+/* Prints nothing if none of the section's commands is installed. */
+static void print_section(const struct hm_command *group, const struct hm_help_section *section,
+                          FILE *out)
+{
+    HM_LOCAL(hm_buf, lines);
+    const struct hm_command *const *all = hm_command_all(group);
+    if (section->names) {
+        for (const char *const *name = section->names; *name; name++) {
+            const struct hm_command *command = find_verb(all, *name);
+            if (command) {
+                put_verb(all, command, &lines);
+            }
+        }
+    } else {
+        for (const struct hm_command *const *verb = all; *verb; verb++) {
+            if (!is_in_section(group, (*verb)->name)) {
+                put_verb(all, *verb, &lines);
+            }
+        }
+    }
+    if (lines.size == 0) {
+        return;
+    }
+    if (section->heading) {
+        fprintf(out, "%s:\n", section->heading);
+    }
+    fprintf(out, "%s\n", hm_buf_text(&lines));
 }
 
 static void print_help(const struct hm_command *group, const char *path, FILE *out)
 {
     const char *const doc = group->doc;
     const size_t first = strcspn(doc, "\v");
-    const struct hm_command *const *all = hm_command_all(group);
     fprintf(out, "Usage: %s COMMAND [OPTION...]\n%.*s\n\n", path, (int)first, doc);
-    print_verbs(all, false, "", out);
-    print_verbs(all, true,
-                "\nCommands of roles (set $HIVEMIND_MODULES to include custom modules):\n", out);
-    fprintf(out,
-            "\n"
-            "Run `%s COMMAND --help` for details about a command.%s\n",
-            path, doc[first] ? doc + first + 1 : "");
-    if (group == &hm_command_hivemind) {
-        print_topics(out);
+    if (group->sections) {
+        for (const struct hm_help_section *section = group->sections; section->heading; section++) {
+            print_section(group, section, out);
+        }
+    } else {
+        print_section(group, &(struct hm_help_section){0}, out);
     }
+    fprintf(out, "Run `%s COMMAND --help` for details about a command.%s\n", path,
+            doc[first] ? doc + first + 1 : "");
 }
 
 /* Returns a command path without the program name: "store set" for "hivemind store set". */
@@ -157,22 +192,10 @@ static int unknown_command(const struct hm_command *group, const char *path, con
     return EXIT_USAGE;
 }
 
-static bool is_one_of(const char *word, const char *const *list)
-{
-    while (*list && strcmp(word, *list) != 0) {
-        list++;
-    }
-    return *list != NULL;
-}
-
 static const struct hm_command *find_command(const struct hm_command *group, const char *word)
 {
-    for (const struct hm_command *const *verb = group->verbs; *verb; verb++) {
-        if (strcmp(word, (*verb)->name) == 0) {
-            return *verb;
-        }
-    }
-    return group->module_commands ? *group->module_commands(word) : NULL;
+    const struct hm_command *command = find_verb(group->verbs, word);
+    return command || !group->module_commands ? command : *group->module_commands(word);
 }
 
 /* Returns whether `hivemind help WORDS` refers to the manual instead of a command. If a command and
@@ -193,6 +216,9 @@ static int print_manual(int count, char **words)
     if (renamed) {
         hm_print_error("%s", renamed->message);
         return EXIT_USAGE;
+    }
+    if (count == 1 && strcmp(words[0], HM_TOPIC_LIST) == 0) {
+        return hm_topics_print();
     }
     const struct hm_topic *topic = count == 1 ? hm_topic_find(words[0]) : NULL;
     if (!topic) {

@@ -308,8 +308,11 @@ static void complete_line(const struct line *line)
         group = *verb;
     }
     complete_name(group, NULL, last);
-    bool topics = line->count == 3 && strcmp(line->words[1], "help") == 0;
-    for (const struct hm_topic *topic = hm_topics(); topics && topic->name; topic++) {
+    if (line->count != 3 || strcmp(line->words[1], "help") != 0) {
+        return;
+    }
+    print_candidate("", last, HM_TOPIC_LIST, strlen(HM_TOPIC_LIST), "list the topics");
+    for (const struct hm_topic *topic = hm_topics(); topic->name; topic++) {
         print_candidate("", last, topic->name, strlen(topic->name), topic->summary);
     }
 }

@@ -120,6 +120,19 @@ int hm_topic_print(const struct hm_topic *topic)
     return EXIT_FAILED;
 }
 
+int hm_topics_print(void)
+{
+    if (!hm_topics()->name) {
+        return report_missing_manual();
+    }
+    for (const struct hm_topic *topic = hm_topics(); topic->name; topic++) {
+        printf("  %-22s %s\n", topic->name, topic->summary);
+    }
+    puts("\n`hivemind help TOPIC` prints a topic.\n"
+         "`hivemind help WORD` searches the headings of the manual.");
+    return EXIT_OK;
+}
+
 /* ---- search ---- */
 
 struct search {
@@ -180,8 +193,8 @@ static int print_matches(struct search *search)
 {
     if (search->match_count == 0) {
         hm_print_error(
-            "no command, help topic or heading matches '%s%s'. To list commands and topics, "
-            "run:\n  hivemind help",
+            "no command, help topic or heading matches '%s%s'. `hivemind help` lists the "
+            "commands, and `hivemind help " HM_TOPIC_LIST "` lists the topics",
             search->words[0], search->word_count > 1 ? " ..." : "");
         return EXIT_USAGE;
     }

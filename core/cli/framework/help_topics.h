@@ -3,6 +3,8 @@
 
 #include "core/base/bytes.h"
 
+#define HM_TOPIC_LIST "topics" /* `hivemind help topics` lists the topics */
+
 struct hm_topic {
     const char *name;
     const char *file;    /* the page, relative to docs/ */
@@ -23,6 +25,9 @@ bool hm_document_read(const char *name, struct hm_buf *text);
 /* Prints a topic, formatted for a terminal. Returns the exit code. If `topic` is NULL, reports that
  * the manual is incomplete. */
 int hm_topic_print(const struct hm_topic *topic);
+/* Prints the name and the summary of each topic. Returns the exit code, after printing an error if
+ * the manual is missing. */
+int hm_topics_print(void);
 /* Searches the headings of the manual for all `count` words. A word matches the beginning of a word
  * in a heading, ignoring case; a topic name limits the search to that page. Prints the section if
  * there is one best match, and otherwise lists the matches. Returns the exit code, which is

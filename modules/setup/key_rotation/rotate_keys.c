@@ -471,7 +471,6 @@ static int run_rotate_keys(struct hm_invocation *invocation)
 
 const struct hm_command hm_command_rotate_keys = {
     .name = "rotate-keys",
-    .listed_before = "status",
     .words = "ROUND DIR",
     .help = "run one round of a key rotation on this machine",
     .doc = "Replace the cluster key and the root key with the keys that `hivemind keygen --cluster "

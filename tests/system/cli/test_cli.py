@@ -31,10 +31,10 @@ uses_run_directory = pytest.mark.exclusive if requirements.unavailable_reason("m
 
 # Every group of commands, by the words that lead to it, and what is in it.
 GROUPS = {
-    (): ["init", "join", "token", "allow", "revoke", "role", "run", "dev", "check-config", "keygen", "rotate-keys", "status", "members", "nodes", "services",
-         "events", "emit", "announce", "withdraw", "register", "deregister", "drain", "undrain", "log", "control", "upgrade", "names",
-          "leave", "forget", "backup", "restore", "doctor", "metrics", "version", "schema", "protocol", "split", "traffic", "site", "dc", "dns", "http", "https",
-          "store", "vip"],
+    (): ["init", "join", "token", "announce", "withdraw", "site", "https", "dns", "split", "drain", "undrain", "status", "doctor", "services",
+         "members", "traffic", "events", "metrics", "role", "upgrade", "backup", "restore", "control", "leave", "forget", "allow", "revoke",
+         "keygen", "rotate-keys", "run", "check-config", "dev", "emit", "log", "schema", "protocol", "version", "dc", "http", "names",
+         "store", "vip"],
     ("token",): ["create", "list", "revoke"],
     ("role",): ["list", "add", "remove"],
     ("log",): ["create", "list", "delete", "append", "session", "read", "follow", "members", "add",

@@ -49,7 +49,7 @@ def test_man_pages_are_generated_for_the_commands():
             output, texts[name] = read_page(page)
             assert not output, (name, output)
         listed = re.findall(r"^  (\S+)", hivemind("--help").stdout, re.M)
-        for command in listed:
+        for command in *listed, "register":
             assert re.search(rf"^   {command}\b", texts["hivemind.1"], re.M), command
         assert "log append NAME [DATA|-]" in texts["hivemind-log.1"]
         assert "--seq=N" in texts["hivemind-log.1"]
@@ -104,10 +104,30 @@ def read_help(*words):
     return done.stdout
 
 
+def list_topics():
+    return re.findall(r"^  (\S+)", read_help("topics"), re.M)
+
+
+def test_the_first_help_is_short_and_grouped_by_task():
+    text = read_help()
+    assert len(text.split()) <= 450, len(text.split())
+    assert "`hivemind help topics`" in text and "three-node-cluster" not in text, text
+    sections = [re.findall(r"^  (\S+)", section, re.M) for section in text.split("\n\n")[1:-1]]
+    assert sections[0][0] == "init" and {"announce", "site"} <= set(sections[1]) and "doctor" in sections[2], sections
+    assert set(sections[-1]) <= {"dc", "http", "names", "store", "vip"}, "add a new command to a section in core/cli/main.c"
+
+
+def test_aliases_are_documented_without_a_line_in_the_help():
+    text, reference = read_help(), read_help("cli")
+    for alias, command in ("nodes", "members"), ("register", "announce"), ("deregister", "withdraw"):
+        assert re.search(rf"^  {command} .*\(alias: {alias}\)$", text, re.M) and f"\n  {alias} " not in text, text
+        assert f"\nhivemind {alias}\n" in reference, alias
+
+
 @pytest.mark.large
 def test_every_topic_prints_within_80_columns():
     """Every topic prints its page or section, and the prose fits a terminal of 80 columns."""
-    topics = read_help().split("these topics:")[1].split()
+    topics = list_topics()
     assert "upgrade" in topics and "ports" in topics, topics
     for topic in topics:
         text = read_help(topic)
@@ -135,12 +155,12 @@ def test_every_module_readme_is_a_topic():
 
 
 def test_referenced_topics_and_pages_exist():
-    topics = read_help().split("these topics:")[1].split()
+    topics = list_topics()
     for folder in "conf.examples", "core", "debian", "dns_processor", "modules", "ngx_hivemind", "systemd":
         for path in filter(pathlib.Path.is_file, (ROOT / folder).rglob("*")):
             text = path.read_text(errors="replace")
             for topic in re.findall(r"`hivemind help ([a-z-]+)`", text):
-                assert topic in topics, (path, topic)
+                assert topic in [*topics, "topics"], (path, topic)
             for page in re.findall(r"\bdocs/[\w/-]+\.md", text):
                 assert (ROOT / page).exists(), (path, page)
 

@@ -32,7 +32,7 @@ def test_a_module_adds_a_top_level_command():
         assert hivemind("greet", env=env).returncode == 2
         assert hivemind("greet", "Ann").returncode == 2
         listed = hivemind("--help", env=env).stdout
-        assert "greet WHO" in listed.split("Commands of roles")[0] and "shadowed" not in listed, listed
+        assert "greet WHO" in listed.split("Optional modules, and plugins")[1] and "shadowed" not in listed, listed
         assert hivemind("complete", "hivemind gre", env=env).stdout == "greet\tprint a greeting\n"
         # Neither a core command nor the group of another role loads the module, or can be replaced by it.
         for words in ["version"], ["dns", "--help"]:

@@ -248,7 +248,6 @@ static const struct hm_command *make_group(const char *role, const struct hm_com
                                  .help = table->help,
                                  .doc = table->doc ? table->doc : table->help,
                                  .verbs = verbs.items,
-                                 .is_of_role = true,
                                  .completions = table->completions};
     return group;
 }
