@@ -33,11 +33,14 @@ def unpack(*packages):
 
 
 class Recipe:
-    """The code blocks of a guide, in order. The `with` block fails unless the test has used every code block."""
+    """The code blocks of a guide, or of one section of the guide or of the README, in order. The `with` block fails unless the test has
+    used every code block."""
 
-    def __init__(self, name):
-        page, = DOCS.rglob(f"{name}.md")
+    def __init__(self, name, section=None):
+        page, = [ROOT / "README.md"] if name == "README" else DOCS.rglob(f"{name}.md")
         text = page.read_text(encoding="utf-8").replace("10.0.0.", "10.9.0.")
+        if section:
+            text = text.split(f"\n## {section}\n")[1].split("\n## ")[0]
         self.blocks = [(language, re.sub(f"^{indent}", "", block, flags=re.M))
                        for indent, language, block in re.findall(r"^( *)```(\S+)\n(.*?)^\1```$", text, re.M | re.S)]
 

@@ -55,6 +55,7 @@ def fetch_packages(*packages):
 
 # Packages that single recipes need.
 NEEDED = {"test_quick_start_works_as_written": ("curl", "bind9-dnsutils"),
+          "test_the_cluster_of_the_readme_works_as_written": ("curl",),
           "test_https_guide_gives_every_nginx_the_certificate": ("certbot",),
           "test_certbot_uses_a_dns_provider": ("certbot", "python3-certbot-dns-cloudflare"),
           "test_the_alert_unit_resumes_after_restarts_and_reboots": ("curl", "sudo"),
@@ -121,11 +122,35 @@ def test_quick_start_works_as_written():
         assert "healthy" in recipe.run(host)
         recipe.run(host)
         until("the application listens", lambda: host.run("curl -s http://10.9.0.1:8080", check=False).returncode == 0)
-        assert re.search(r"^web +m1 +10.9.0.1:8080 .* yes +web.home.arpa", recipe.run(host), re.M)
+        assert re.search(r"^web +m1 +10.9.0.1:8080 .* yes$", recipe.run(host), re.M)
+        recipe.run(host)
         assert recipe.run(host) == "10.9.0.1\nHello from web\n"
         host.run("curl -fsS http://127.0.0.1:8610/")
         recipe.run(host)
-        until("the name no longer resolves", lambda: not is_answered(host, "web.home.arpa"))
+        until("the name no longer resolves", lambda: not is_answered(host, "www.home.arpa"))
+
+
+def test_the_cluster_of_the_readme_works_as_written():
+    with Recipe("README", "A real cluster") as recipe, machine.Machine("m1", "10.9.0.1") as one, machine.Machine("m2", "10.9.0.2") as two:
+        recipe.next("sh")  # test_packages.py builds and installs the packages
+        for host in one, two:
+            install(host, "nginx")
+        take_packages(one)
+        one.run("apt-get install -y curl", timeout=400)
+        two.write("/etc/nginx/conf.d/web.conf", WEB % (8080, "web on m2"))
+        token = re.search(r"hivemind join (hm1-\S+)", recipe.run(one))[1]
+        output = two.run(recipe.next("sh").replace("TOKEN", token), timeout=120).stdout
+        assert "`hivemind help declared-sites`" in output and "site apply" not in output, output
+        announce = recipe.next("sh")
+        assert f"add a service:   {announce}" in output, output
+        two.run(announce)
+        recipe.run(one)
+        assert recipe.run(one) == "web on m2\n"
+        for host in one, two:
+            assert is_answered(host, "www.home.arpa")
+            request = f"curl -s -o /dev/null -w '%{{http_code}}' -H 'Host: www.home.arpa' http://{host.address}/admin"
+            assert one.run(request).stdout == "200"
+            assert one.run(f"{request} -H 'X-Forwarded-For: 198.51.100.9'").stdout == "403"
 
 
 def test_home_server_guide_works_as_written():
@@ -164,6 +189,7 @@ def test_three_node_cluster_guide_works_as_written():
         until("three vote", lambda: votes(one) == 3)
         assert recipe.run(one).count("control") >= 3
         recipe.run(two, three)
+        recipe.run(one)
         for host in hosts:
             until("it routes to both", lambda host=host: {
                 fetch(host, "shop.corp.internal")[1] for _ in range(8)} == {"m2", "m3"})
