@@ -84,8 +84,9 @@ class Proxy(Node):
 
 
 class UpgradeCluster(Cluster):
-    def __init__(self):
-        self.old_build = previous_release.build()
+    def __init__(self, old_build=None):
+        """`old_build` replaces the previous release as the build with which the nodes begin."""
+        self.old_build = old_build or previous_release.build()
         super().__init__(program=self.old_build / "bin" / "hivemind")
         self.node_port, self.dns_port, self.http_port = free_ports(3)
         self.join = [f"127.0.0.{number}:{self.node_port}" for number in (11, 12, 13)]
@@ -148,9 +149,9 @@ class UpgradeCluster(Cluster):
     def read_feature_levels(self):
         return {int(node.facts()["control.feature"]) for node in self.controls}
 
-    def start_application(self, name, *addresses):
-        """Starts a backend at each address, and returns their port."""
-        port, = free_ports(1)
+    def start_application(self, name, *addresses, port=None):
+        """Starts a backend at each address, and returns their port. The default is a free port."""
+        port = port or free_ports(1)[0]
         for address in addresses:
             server = self.cleanup.enter_context(http.server.ThreadingHTTPServer((address, port), Backend))
             server.application = name
