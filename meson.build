@@ -1,4 +1,4 @@
-project('hivemind', 'c', version: '2.0.0', license: 'Apache-2.0', meson_version: '>=0.61.0',
+project('hivemind', 'c', version: '2.1.0', license: 'Apache-2.0', meson_version: '>=0.61.0',
   default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized'])
 
 # The minimum versions, which docs/get-started/install.md lists. Each library has its minimum in its dependency().

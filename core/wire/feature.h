@@ -15,16 +15,16 @@
 #define HM_FEATURE_1_2 9u
 #define HM_FEATURE_1_3 10u
 #define HM_FEATURE_2_0 11u
+#define HM_FEATURE_2_1 12u
 
 /* The highest level that this release supports. */
-#define HM_FEATURE_LEVEL HM_FEATURE_2_0
-/* The lowest level of a member, which is the level of the previous release. No cluster is
- * bootstrapped or restored below this level. */
+#define HM_FEATURE_LEVEL HM_FEATURE_2_1
+/* The lowest level of a member. No cluster is bootstrapped or restored below this level. */
 #define HM_FEATURE_PEER_OLDEST HM_FEATURE_1_3
 /* The lowest format of a data directory; lower formats belong to releases 0.x. The data directories
  * of hosts still have this format. */
 #define HM_FEATURE_OLDEST HM_FEATURE_1_0
 
 /* Returns the name of the release that introduced `level`, such as "1.3", as a static string. A
- * level below the first release gives "0.x", and a level above this release gives "after 2.0". */
+ * level below the first release gives "0.x", and a level above this release gives "after 2.1". */
 const char *hm_feature_release(uint32_t level);

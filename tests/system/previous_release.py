@@ -14,9 +14,9 @@ from cluster import BUILD
 from paths import ROOT
 from requirements import require, skip
 
-VERSION = "1.3.0"
-COMMIT = "be9f07da4b6a0b1de78b128158dc9a5e5a5b83d7"
-FEATURE_LEVEL = 10
+VERSION = "2.0.0"
+COMMIT = "e943c0192c609e8571af2373d0138c6feb185cb8"
+FEATURE_LEVEL = 11
 
 
 def read_build_option(name):

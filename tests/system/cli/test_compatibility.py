@@ -14,9 +14,6 @@ from paths import ROOT
 
 pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.needs("nginx_module")]
 
-# The breaking changes of release 2.0, which the changelog lists.
-REMOVED = re.compile(r"\.services(\[\])?\.routes\b.*|hivemind (announce|register) --(allow-from=|public|redirect=|route=)")
-
 
 def run_program(build, name, *arguments):
     environment = {**os.environ, "HIVEMIND_MODULES": str(build / "modules")}
@@ -99,8 +96,8 @@ def list_metrics(build):
     (list_consul_paths, {"/v1/agent/service/register", "/v1/catalog/services"}),
     (list_metrics, {"hivemind_members gauge state"}),
 ])
-def test_only_the_listed_names_were_removed(list_names, examples):
+def test_no_name_was_removed(list_names, examples):
     previous = set(list_names(previous_release.build()))
     print(f"release {previous_release.VERSION} has {len(previous)} entries")
     assert examples <= previous
-    assert sorted(name for name in previous - set(list_names(BUILD)) if not REMOVED.fullmatch(name)) == []
+    assert sorted(previous - set(list_names(BUILD))) == []

@@ -1,16 +1,14 @@
-"""Runs the commands of the pages on upgrade, rollback, restore and key rotation as the pages print them, on machines with
-systemd. Only placeholders are replaced. The packages are those of `./build.sh deb` and of the previous release."""
+"""Runs the commands of the pages on restore and key rotation as the pages print them, on machines with systemd. Only
+placeholders are replaced. The packages are those of `./build.sh deb`."""
 
 import contextlib
 import http.client
 import json
 import re
-import subprocess
 
 import pytest
 
 import machine
-import previous_release
 from cluster import until
 from dnsquery import A, NOERROR, lookup
 from manual_blocks import read_blocks
@@ -18,7 +16,7 @@ from manual_blocks import read_blocks
 pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 PACKAGES = machine.BUILD / "deb"
-UPGRADE, RESTORE, ROTATION = "how-to/upgrade-from-1.3.md", "how-to/backup-and-restore.md", "security/rotate-cluster-key.md"
+RESTORE, ROTATION = "how-to/backup-and-restore.md", "security/rotate-cluster-key.md"
 ZONE = "home.arpa"
 NGINX_SITES = "/etc/nginx/conf.d/hivemind.conf"
 COMMAND_S = 300
@@ -99,10 +97,6 @@ def read_status(host, suffix=""):
     return json.loads(host.run(command, check=False).stdout)["details"]
 
 
-def read_releases(*hosts):
-    return {read_status(host, suffix)["release"] for host in hosts for suffix in ("", "-nginx")}
-
-
 def read_epochs(*hosts):
     return {read_status(host, suffix)["epoch"] for host in hosts for suffix in ("", "-nginx")}
 
@@ -124,99 +118,7 @@ def await_cluster(controls, workers):
     await_dataset(controls[0], "orders")
 
 
-# ---- upgrade and rollback ----
-
-def add_repository(host):
-    """Debian's own repository is unreachable, and APT keeps its lists."""
-    host.put(PACKAGES, "/srv/packages")
-    index = subprocess.run(["dpkg-scanpackages", "."], cwd=PACKAGES, capture_output=True, text=True, check=True).stdout
-    host.run("rm -f /srv/packages/InRelease")
-    host.write("/srv/packages/Packages", index)
-    host.write("/etc/apt/sources.list.d/hivemind.list", "deb [trusted=yes] file:/srv/packages ./\n")
-    host.write("/etc/apt/apt.conf.d/90test", f'Acquire::http::Proxy "http://{machine.GATEWAY}:9/";\nAcquire::Retries "0";\n')
-
-
-def list_packages(host):
-    return host.run("dpkg -l '*hivemind*' | awk '/^ii/ { print $2, $3 }'").stdout
-
-
-def check_mixed_packages(host):
-    host.run("dpkg -i /root/old-packages/hivemind-lite_*.deb")
-    report = host.run("hivemind doctor", check=False)
-    assert report.returncode == 1 and f"hivemind-lite {previous_release.VERSION}" in report.stdout, report
-    run_block(re.search("apt-get install .*", report.stdout)[0], host)
-    assert "different releases" not in host.run("hivemind doctor", check=False).stdout
-    host.run("dpkg -P hivemind-lite")
-
-
-def check_refused_upgrade(control):
-    installed = list_packages(control)
-    refusal = control.run("apt-get upgrade -y", check=False, timeout=COMMAND_S)
-    assert refusal.returncode != 0 and "a control node is running" in refusal.stdout, refusal
-    assert list_packages(control) == installed
-    control.run("apt-get check")
-
-
-def upgrade_control_nodes(controls):
-    """Returns the machine that has restored the backup."""
-    stop, install_daemon = read_blocks(UPGRADE, "Step 4: Upgrade all control nodes except the leader")
-    back_up, check, stop_leader, restore = read_blocks(UPGRADE, "Step 5: Restore a backup on one upgraded node")
-    rejoin, = read_blocks(UPGRADE, "Step 6: Rejoin the other control nodes")
-    leader, = (host for host in controls if host.name == read_status(controls[0])["control.leader"])
-    first, second = (host for host in controls if host is not leader)
-    run_block(stop, first, second)
-    run_block(install_daemon, first, second)
-    run_block(re.sub("scp .*", "", back_up), leader)  # the machines have no SSH server
-    first.put(leader.root / "root/upgrade.backup", "/root/upgrade.backup")
-    run_block(check, first)
-    run_block(stop_leader, leader)
-    run_block(restore, first)
-    run_block(rejoin, second, leader)
-    for host in controls:
-        assert f"libnginx-mod-http-hivemind {previous_release.VERSION}" in list_packages(host)
-    return first
-
-
-def test_upgrade_from_1_3_and_rollback(boot):
-    old_packages = previous_release.build_packages()
-    download, check = read_blocks(UPGRADE, "Step 3: Check a backup with release 2.0")
-    upgrade, = read_blocks(UPGRADE, "Step 7: Upgrade DNS servers and nginx")
-    finalize, = read_blocks(UPGRADE, "Step 8: Upgrade the hosts, and finalize")
-    downgrade, stop, restore, start = read_blocks(UPGRADE, "After the restore")
-    hosts = [boot(number) for number in (1, 2, 3, 4)]
-    controls, workers, first = hosts[:3], hosts[3:], hosts[0]
-    for host in hosts:
-        install(host, old_packages, "/root/old-packages")
-        add_repository(host)
-    create_cluster(controls, workers)
-    installed = list_packages(first)
-
-    run_block(download, *hosts)
-    # APT does not copy the packages of a local repository to its cache.
-    run_block(check.replace("/var/cache/apt/archives", "/srv/packages"), first)
-    check_refused_upgrade(first)
-
-    restored = upgrade_control_nodes(controls)
-    await_cluster(controls, workers)
-    for host in hosts:
-        run_block(upgrade, host)
-        await_cluster(controls, workers)
-    until("all machines run this release", lambda: previous_release.VERSION not in read_releases(*hosts), SETTLE_S)
-    run_block(finalize, first)
-    until("the new level is committed", lambda: int(read_status(first)["control.feature"]) > previous_release.FEATURE_LEVEL, SETTLE_S)
-    check_mixed_packages(first)
-    first.run(f"hivemind dns add {ZONE} newer 1h A 192.0.2.26")
-
-    run_block(stop, *controls)
-    run_block(downgrade, *workers)
-    run_block(restore, restored)
-    run_block(start, restored, *(host for host in controls if host is not restored))
-    await_cluster(controls, workers)
-    assert read_releases(*hosts) == {previous_release.VERSION}
-    assert {list_packages(host) for host in hosts} == {installed}
-    until("the change after the backup is gone", lambda: not any(resolves(host, "newer") for host in hosts), SETTLE_S)
-    run_block("hivemind doctor", *hosts)
-
+# ---- backups ----
 
 def test_backup_sandbox_permits_every_destination(boot):
     host = boot(1)

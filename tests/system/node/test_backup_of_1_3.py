@@ -1,35 +1,18 @@
-"""The check and the restore of a backup of release 1.3. Most tests read a stored backup, and so need no build of that release."""
+"""The check and the restore of a stored backup of release 1.3, and the guards against the Raft log of that release."""
 
 import json
 import pathlib
-import shutil
+import subprocess
 
 import pytest
 
-from cluster import BUILD, Cluster, free_ports, hivemind, until
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
+from paths import ROOT
 from secure import run_ok, run_refused
-from upgrade_cluster import SETTLE_S, UpgradeCluster
+from upgrade_cluster import SETTLE_S
 
-# The result of make_backup_with_findings(), which the last test copies to the build directory.
+# Release 1.3.0 wrote this backup, of a cluster with the control node c1 and the failed host h1.
 BACKUP = pathlib.Path(__file__).with_name("release_1_3.backup")
-SITES = """
-sites:
-  - name: shop.home.arpa
-    service: shop
-    allow: any
-    exclusive: [shop]
-    routes:
-      - {prefix: /api, service: api, allow: any}
-      - {prefix: /login, service: login, allow: any}
-  - {name: public.home.arpa, service: public, allow: any, exclusive: []}
-  - {name: crm.home.arpa, service: crm, allow: [private], exclusive: []}
-  - name: "*.test.home.arpa"
-    service: test
-    allow: [private]
-    exclusive: []
-    routes: [{prefix: /login, service: login, allow: any}]
-  - {name: "*.preview.home.arpa", service: preview, allow: [private], exclusive: []}
-"""
 # The kind of each finding, the beginning of its text, and a part of its fix.
 FINDINGS = [
     ("removed_tag", "blog:1 on c1 has the tags of removed options: route=/login=login", "hivemind site export"),
@@ -44,38 +27,13 @@ FINDINGS = [
 ]
 
 
-def make_backup_with_findings(cluster):
-    """The services login, crm and preview, and the first instance of shop, cause no finding."""
-    control, = cluster.add_controls(1, "control, dns, host")
-    host = cluster.add_machine("h1", "host")
-    cluster.start_all()
-    for arguments in ("shop 1", "login 1", "api 1 --vhost api.home.arpa", "public 1 --vhost public.home.arpa --internal",
-                      "blog 1 --vhost blog.home.arpa --route /login=login", "forum 1 --vhost forum.home.arpa --tag allow=any",
-                      "test 1 --vhost a.test.home.arpa", "preview 1 --vhost a.preview.home.arpa --internal"):
-        run_ok(control, "announce", *arguments.split(), "--check", "none")
-    for service in "wiki", "crm":
-        run_ok(host, "announce", service, 1, "--vhost", f"{service}.home.arpa", "--internal", "--allow-from", "203.0.113.7", "--check", "none")
-    host.kill()
-    until("the host has failed", lambda: control.members() == ["c1"], SETTLE_S)
-    (cluster.dir / "sites.yaml").write_text(SITES)
-    run_ok(control, "site apply", cluster.dir / "sites.yaml")
-    assert "exclusive" in run_refused(control, "announce", "shop", 2, "--vhost", "second.home.arpa", "--check", "none")
-    backup = cluster.dir / BACKUP.name
-    run_ok(control, "control backup", backup)
-    return backup
-
-
-def check_findings(backup):
-    result = hivemind("control", "backup", "--check", backup, "--format", "json")
+def test_the_check_lists_each_finding_with_its_fix():
+    result = hivemind("control", "backup", "--check", BACKUP, "--format", "json")
     assert result.returncode == 1 and "--force" in result.stderr, result
     findings = json.loads(result.stdout)["findings"]
     assert len(findings) == len(FINDINGS), findings
     for finding, (kind, text, fix) in zip(findings, FINDINGS):
         assert finding["kind"] == kind and finding["text"].startswith(text) and fix in finding["fix"], finding
-
-
-def test_the_check_lists_each_finding_with_its_fix():
-    check_findings(BACKUP)
     forced = hivemind("control", "backup", "--check", BACKUP, "--force")
     assert forced.returncode == 0 and all(text in forced.stdout and fix in forced.stdout for _, text, fix in FINDINGS), forced
 
@@ -88,7 +46,7 @@ def test_the_restore_needs_force_and_sets_the_hold():
         assert refused.returncode == 1 and FINDINGS[0][1] in refused.stdout and not node.data.exists(), refused
         assert hivemind(*restore, "--force").returncode == 0
         until("the node is healthy", node.start().is_healthy)
-        assert "upgrade_hold" in node.facts() and node.facts()["control.feature"] == "10"
+        assert "upgrade_hold" in node.facts() and node.facts()["control.feature"] == "11"
         assert "upgrade finalize" in run_refused(node, "log delete", "Hivemind-Upgrade-Hold")
 
         backup = cluster.dir / "control.backup"
@@ -101,7 +59,7 @@ def test_the_restore_needs_force_and_sets_the_hold():
         assert unconfirmed.returncode == 1 and "cannot rejoin until you upgrade them: h1\n" in unconfirmed.stderr, unconfirmed
         assert "upgrade_hold" in node.facts()
         for _ in range(2):
-            assert node.json("upgrade finalize", "--yes") == {"feature_level": 11, "held": False}
+            assert node.json("upgrade finalize", "--yes") == {"feature_level": 12, "held": False}
         assert "upgrade_hold" not in node.facts()
         assert "already final" in run_ok(node, "upgrade hold")
         run_ok(node, "log delete", "hivemind-upgrade-hold")
@@ -141,9 +99,23 @@ def test_the_only_control_node_rejoins_only_with_force():
 
 
 @pytest.mark.full
-@pytest.mark.plain
-def test_a_new_backup_of_1_3_has_the_findings_of_the_stored_backup():
-    with UpgradeCluster() as cluster:
-        backup = make_backup_with_findings(cluster)
-        shutil.copy(backup, BUILD)
-        check_findings(backup)
+@pytest.mark.needs("root", "mounts")
+def test_the_package_refuses_to_upgrade_a_running_control_node():
+    def run_preinst(node, version):
+        script = 'mount -t tmpfs none /run && mkdir /run/hivemind && ln -s "$1" /run/hivemind && exec sh "$2" upgrade "$3"'
+        return subprocess.run(["unshare", "--mount", "sh", "-c", script, "sh", node.socket, ROOT / "debian/hivemind.preinst", version],
+                              env={**ENVIRONMENT, "PATH": f"{HIVEMIND.parent}:{ENVIRONMENT['PATH']}"},
+                              capture_output=True, text=True, check=False)
+
+    with Cluster() as cluster:
+        ports = free_ports(2)
+        control = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n")
+        host = cluster.add("h1", ports[1], "host", f"join: ['127.0.0.1:{ports[0]}']\n")
+        for node in control, host:
+            until(f"{node.name} is healthy", node.start().is_healthy)
+        refusal = run_preinst(control, "1.3.0")
+        assert refusal.returncode == 1 and "Upgrade from 1.3" in refusal.stdout, refusal
+        assert run_preinst(control, "2.0.0").returncode == 0
+        assert run_preinst(host, "1.3.0").returncode == 0
+        assert control.stop() == 0
+        assert run_preinst(control, "1.3.0").returncode == 0

@@ -1,4 +1,4 @@
-"""The hold of the feature level (docs/how-to/rolling-upgrade.md), which the upgrade from release 1.3 sets."""
+"""The hold of the feature level (docs/how-to/rolling-upgrade.md)."""
 
 import re
 
@@ -57,7 +57,8 @@ def test_an_outage_survives_the_upgrade():
         host.kill()
         until("two services are lost", lambda: len(list_down(control)) == 2 and control.members() == ["c1"], SETTLE_S)
         operator = Operator(cluster)
-        operator.upgrade_control_nodes()
+        operator.back_up_and_hold()
+        operator.upgrade(control)
         run_ok(control, "forget", "dismissed")
         assert list_down(control) == ["lost"]
 
@@ -74,9 +75,10 @@ def test_the_hold_survives_failures_and_ends_without_an_offline_control_node():
         host = cluster.add_machine("h1", "host")
         cluster.start_all()
         operator = Operator(cluster)
-        operator.upgrade_control_nodes()
+        operator.back_up_and_hold()
+        operator.upgrade(*controls)
         assert "h1" in run_refused(first, "upgrade finalize", "--yes")
-        operator.upgrade_machines(host)
+        operator.upgrade(host)
         until("the host shows the hold", lambda: "upgrade_hold" in host.facts())
         for node in controls:
             node.kill()

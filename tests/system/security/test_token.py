@@ -16,7 +16,7 @@ import pytest
 
 import namespaces
 import previous_release
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
 from secure import Secure
 
 PORT = 9610
@@ -127,10 +127,7 @@ def test_a_machine_of_the_previous_release_enrolls():
     old_program = previous_release.build() / "bin" / "hivemind"
     with network(old_program) as (cluster, _, machine):
         control = cluster.nodes["c1"]
-        backup = cluster.dir / "control.backup"
-        assert control.cli("control backup", backup).returncode == 0
-        control.kill()
-        assert hivemind("control", "restore", backup, "--replace", "--yes", "-c", control.file).returncode == 0
+        assert control.stop() == 0
         control.program = HIVEMIND
         until("the control node is upgraded", control.start().is_healthy)
         until("the host commits a service", lambda: cluster.nodes["h1"].cli("announce", "web", "80").returncode == 0)

@@ -568,11 +568,11 @@ TEST(test_a_backup_from_before_1_3_is_refused)
     end_all(&source, &file, &error);
 }
 
-/* No member of release 1.3 remains after this restore, so only the hold keeps the level. */
+/* No older member remains after this restore, so only the hold keeps the previous level. */
 TEST(test_restoring_a_backup_of_1_3_sets_the_hold)
 {
     const struct hm_name hold = hm_name_of(HM_HOLD_LOG);
-    for (uint32_t level = HM_FEATURE_1_3; level <= HM_FEATURE_2_0; level++) {
+    for (uint32_t level = HM_FEATURE_1_3; level <= HM_FEATURE_LEVEL; level++) {
         struct source source;
         struct hm_buf file = {0};
         struct disk disk = {0};
@@ -582,9 +582,11 @@ TEST(test_restoring_a_backup_of_1_3_sets_the_hold)
         assert_int_equal(restore(&disk, hm_buf_view(&file)), HM_OK);
         run_restored(&disk, 1 + HM_EPOCH_RECOVERY, source.index);
         start_as(&running, &disk, "c1", 1);
-        assert_int_equal(hm_state_feature(running.node->control.state), level);
+        bool is_held = level == HM_FEATURE_1_3;
+        assert_int_equal(hm_state_feature(running.node->control.state),
+                         is_held ? HM_FEATURE_LEVEL - 1 : HM_FEATURE_LEVEL);
         const struct hm_named_log *log = hm_named_logs_find(running.node, &hold);
-        assert_int_equal(log != NULL, level == HM_FEATURE_1_3);
+        assert_int_equal(log != NULL, is_held);
         /* A log without a leader would make every backup fail. */
         assert_true(!log || hm_raft_role(log->selection.raft) == HM_RAFT_LEADER);
         end_restored(&running);
