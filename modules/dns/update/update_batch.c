@@ -259,12 +259,26 @@ static size_t compare_set(struct evaluation *evaluation,
     return set && matched == set->count ? at : 0;
 }
 
+/* The serial also increases with each change of a service, and a commit cannot depend on the
+ * serial. The test of RFC 2136, section 5.7, could therefore not keep its promise. */
+static bool tests_soa_data(const struct evaluation *evaluation,
+                           const struct hm_dns_update_record *record)
+{
+    return record->rr_class == HM_DNS_CLASS_IN && record->type == HM_DNS_SOA &&
+           hm_dns_name_equal(&record->name, &evaluation->zone->apex);
+}
+
 static bool check_prerequisites(struct evaluation *evaluation, const struct hm_dns_update *update)
 {
     const struct hm_dns_update_record **sets =
         hm_arena_alloc(&evaluation->batch->arena, update->prerequisite_count, sizeof *sets);
     size_t count = 0;
     HM_EACH(update->prerequisites, update->prerequisite_count, record) {
+        if (tests_soa_data(evaluation, record)) {
+            return reject_update(evaluation, HM_DNS_REFUSED,
+                                 "a prerequisite cannot test the data of the SOA record, which "
+                                 "Hivemind generates; test the records that the update changes");
+        }
         if (record->rr_class == HM_DNS_CLASS_IN) {
             sets[count++] = record;
         } else if (!check_exists(evaluation, record)) {
