@@ -120,6 +120,28 @@ void hm_check_nginx_configuration(struct hm_doctor *doctor)
 
 /* ---- the running nginx ---- */
 
+/* Adds the commands that open the port of the nginx node in this machine's firewall. If no rule
+ * here blocks the port, proposes to test the paths of that node. */
+static void fix_blocked_node(struct hm_doctor *doctor, struct hm_doctor *node)
+{
+    uint16_t port = hm_doctor_address(node).port;
+    bool blocks_udp = hm_doctor_fix_firewall(doctor, "udp", port, false);
+    bool blocks_tcp = hm_doctor_fix_firewall(doctor, "tcp", port, false);
+    if (!blocks_udp && !blocks_tcp) {
+        hm_doctor_fix(doctor,
+                      "hivemind doctor --socket /run/hivemind/%s.sock  # checks whether a "
+                      "firewall blocks the nginx node's port",
+                      hm_doctor_status_field(node, "name"));
+    }
+}
+
+/* Returns true if the status of a node suggests that packets to its port are lost. */
+static bool may_be_blocked(const struct hm_doctor *node, const char *obstacle)
+{
+    return (node->conditions & HM_NODE_IS_PARTITIONED) ||
+           (obstacle && (strstr(obstacle, "udp") || strstr(obstacle, "tcp")));
+}
+
 /* Reports an nginx node that has not joined the cluster, unless other findings may be the cause. */
 static void check_nginx_node(struct hm_doctor *doctor, const struct hm_nginx_install *nginx)
 {
@@ -151,11 +173,8 @@ static void check_nginx_node(struct hm_doctor *doctor, const struct hm_nginx_ins
             hm_doctor_fix(doctor, HM_DOCTOR_JOIN);
         } else if (obstacle && strcmp(obstacle, "allow") == 0) {
             hm_doctor_fix(doctor, "# run the command above on a control node");
-        } else if (node.conditions & HM_NODE_IS_PARTITIONED) {
-            hm_doctor_fix(doctor,
-                          "hivemind doctor --socket /run/hivemind/%s.sock  # checks whether a "
-                          "firewall blocks the nginx node's port",
-                          hm_doctor_status_field(&node, "name"));
+        } else if (may_be_blocked(&node, obstacle)) {
+            fix_blocked_node(doctor, &node);
         } else if (!(node.conditions & (HM_NODE_IS_JOINING | HM_NODE_LACKS_ADDRESS))) {
             hm_doctor_fix(doctor, "hivemind doctor  # if nginx is restarting, check again shortly");
         } else if (strcmp(doctor->file, HM_SETUP_FILE) == 0) {

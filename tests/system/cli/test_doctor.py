@@ -625,7 +625,7 @@ def fault_site_closed(world):
     until("the command finds it", lambda: re.search(r"^ +hivemind doctor --socket /run/hivemind/\S+-nginx.sock  #",
                                                     third.cli("doctor").stdout, re.M))
     world.web.start()
-    world.web.finds_only("nginx-process", "hivemind doctor --socket /run/hivemind/")
+    world.web.finds_only("nginx-process", "udp dport 9611 accept")
     subprocess.run([*world.web.netns.inside, "nft", "flush", "ruleset"], check=True)
     until("web is back", world.web.is_healthy)
     third.file.write_text(before)
@@ -640,6 +640,19 @@ def fault_dns_closed(world):
         world.web.nft(f"{protocol} dport 53 ip saddr 10.9.0.1 drop")
         world.controls[0].finds_only("dns-zones", f"does not respond on {protocol.upper()} port 53")
         subprocess.run([*world.web.netns.inside, "nft", "flush", "ruleset"], check=True)
+
+
+def fault_nginx_port_closed(world):
+    """nginx starts behind a firewall that admits only the port of the daemon."""
+    if not pathlib.Path("/run/nginx.pid").exists():
+        start_nginx(world)
+    world.web.run("nginx -s stop")
+    until("nginx has stopped", lambda: not pathlib.Path("/run/nginx.pid").exists())
+    world.web.nft("meta l4proto { tcp, udp } th dport 9611 drop")
+    world.web.run("nginx")
+    assert "udp dport 9611 accept" in world.web.finds_only("nginx-process", "tcp dport 9611 accept")["fix"]
+    world.treat(world.web, "nginx-process")
+    subprocess.run([*world.web.netns.inside, "nft", "flush", "ruleset"], check=True)
 
 
 def fault_nginx_down(world):
