@@ -40,6 +40,7 @@ node_sources = files(
   'control/recovery.c',
   'control/restore.c',
   'control/root_key_transfer.c',
+  'control/unadmitted_nodes.c',
   'control/upgrade_hold.c',
   'disk_failures.c',
   'dispatch.c',

@@ -7,6 +7,11 @@
  * programs, so human-readable output omits it. */
 #define HM_NODE_CONDITIONS_FIELD "conditions"
 
+/* The leader's status has a field PREFIX NAME with the address of each node that a restored backup
+ * lacks, and the second field if it omits some of these nodes. */
+#define HM_UNADMITTED_FIELD_PREFIX  "control.unadmitted."
+#define HM_UNADMITTED_OMITTED_FIELD "control.unadmitted_omitted"
+
 /* A set of conditions is a bit mask. */
 enum hm_node_condition {
     HM_NODE_IS_MEMBER = 1 << 0,

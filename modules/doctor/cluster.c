@@ -420,6 +420,31 @@ void hm_check_split_brain(struct hm_doctor *doctor)
     }
 }
 
+void hm_check_unadmitted(struct hm_doctor *doctor)
+{
+    const struct hm_bytes prefix = hm_bytes_of_text(HM_UNADMITTED_FIELD_PREFIX);
+    HM_EACH(doctor->status.details, doctor->status.details_count, field) {
+        struct hm_name name;
+        if (!hm_bytes_has_prefix(field->key, prefix) ||
+            !hm_name_set(&name, (const char *)field->key.data + prefix.size,
+                         field->key.size - prefix.size)) {
+            continue;
+        }
+        hm_doctor_problem(doctor,
+                          "%s (%.*s) cannot rejoin, so DNS and nginx do not serve its instances: "
+                          "the restored control plane does not know the node, which probably "
+                          "joined after the backup was made. If you do not trust that machine, or "
+                          "no longer need it, shut it down",
+                          name.text, HM_TEXT(field->value));
+        hm_doctor_fix(doctor,
+                      "hivemind token create  # then run `hivemind join TOKEN` on that machine");
+    }
+    if (hm_doctor_status_field(doctor, HM_UNADMITTED_OMITTED_FIELD)) {
+        hm_doctor_note(doctor, "further nodes cannot rejoin since the restore. Admit the listed "
+                               "nodes, and run `hivemind doctor` again");
+    }
+}
+
 /* ---- releases ---- */
 
 void hm_check_releases(struct hm_doctor *doctor)

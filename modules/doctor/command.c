@@ -44,6 +44,7 @@ static const struct hm_doctor_check checks[] = {
     {"packages", hm_check_packages},
     {"releases", hm_check_releases},
     {"services", hm_check_services},
+    {"unadmitted-nodes", hm_check_unadmitted},
     {"site-settings", hm_check_site_settings},
     {"backups", hm_check_backups},
 };

@@ -53,6 +53,7 @@ struct hm_join_requests {
     hm_ms flush_at; /* when to propose the next batch; HM_NEVER: no join is waiting */
     struct hm_join_batch join_batch;
     struct hm_join_shedding shedding;
+    struct hm_unadmitted_nodes unadmitted;
     hm_ms reach_at;           /* when to retry the joiners that were not reached yet */
     struct hm_peer requester; /* the leader that last asked this node to probe a joiner */
     /* This node's old address, while this node is the only voter and checks whether it is a
@@ -637,6 +638,9 @@ static void authorize_join_by_key(struct hm_node *node, const struct hm_sender *
         } else if (status != HM_BUSY) {
             hm_join_shedding_note_refusal(&node->join_requests->shedding, join);
         }
+        if (status == HM_REMOVED) {
+            hm_unadmitted_nodes_add(node, &node->join_requests->unadmitted, join);
+        }
         hm_join_reply_send(node, join, status, hm_buf_text(&why));
     } else if (!is_answered) {
         defer_join(node, sender, join);
@@ -747,6 +751,7 @@ static void free_joins(struct hm_node *node)
     struct hm_join_requests *joins = node->join_requests;
     HM_FREE_ALL(joins->items, joins->count, waiting, hm_bytes_free(waiting->join));
     hm_join_shedding_fini(&joins->shedding);
+    hm_unadmitted_nodes_fini(&joins->unadmitted);
 }
 
 /* Joining servers have priority only on the leader, so they cannot delay an election. */
@@ -764,6 +769,12 @@ bool hm_node_is_priority_address(const struct hm_node *node, const struct hm_add
 bool hm_join_requests_is_overloaded(const struct hm_node *node)
 {
     return hm_join_shedding_is_overloaded(node, &node->join_requests->shedding);
+}
+
+const struct hm_unadmitted_nodes *hm_join_requests_list_unadmitted(struct hm_node *node)
+{
+    hm_unadmitted_nodes_prune(node, &node->join_requests->unadmitted);
+    return &node->join_requests->unadmitted;
 }
 
 struct hm_former_address *hm_join_requests_former_address(struct hm_node *node)

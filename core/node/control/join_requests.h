@@ -5,6 +5,7 @@
 #include "core/gossip/join_batch.h"
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/control/join_reachability.h"
+#include "core/node/control/unadmitted_nodes.h"
 #include "core/node/runtime/node_struct.h"
 
 void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *request);
@@ -31,6 +32,9 @@ void hm_join_requests_on_leader_change(struct hm_node *node);
 void hm_join_requests_committed(struct hm_node *node, const struct hm_id *id);
 /* Returns true if this node cannot keep up with the joins; see join_shedding.h. */
 bool hm_join_requests_is_overloaded(const struct hm_node *node);
+/* Returns the former members whose joins this node has refused in the last minute; see
+ * unadmitted_nodes.h. The list belongs to the node, and is valid until the node's next input. */
+const struct hm_unadmitted_nodes *hm_join_requests_list_unadmitted(struct hm_node *node);
 
 /* ---- join_reply.c ---- */
 

@@ -6,6 +6,7 @@
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/control/control_sides.h"
 #include "core/node/control/control_status.h"
+#include "core/node/control/join_requests.h"
 #include "core/node/control/root_key_transfer.h"
 #include "core/node/log_management/named_logs.h"
 #include "core/node/member/joining/joining.h"
@@ -72,6 +73,19 @@ static void add_hold_field(struct hm_node *node)
     }
 }
 
+static void add_unadmitted_fields(struct hm_node *node)
+{
+    const struct hm_unadmitted_nodes *nodes = hm_join_requests_list_unadmitted(node);
+    HM_EACH(nodes->items, nodes->count, one) {
+        char key[sizeof HM_UNADMITTED_FIELD_PREFIX + HM_NAME_MAX];
+        snprintf(key, sizeof key, HM_UNADMITTED_FIELD_PREFIX "%s", one->name.text);
+        add_field(node, key, "%s", HM_ADDR_TEXT(&one->addr));
+    }
+    if (node->now < nodes->incomplete_until) {
+        add_field(node, HM_UNADMITTED_OMITTED_FIELD, "yes");
+    }
+}
+
 static void add_control_fields(struct hm_node *node)
 {
     struct hm_raft *raft = node->control.raft;
@@ -90,6 +104,7 @@ static void add_control_fields(struct hm_node *node)
               (unsigned long long)hm_logs_journal_bytes(node->control.logs));
     add_field(node, "control.disk", "%s", hm_control_status_disk_text(node));
     add_feature_fields(node);
+    add_unadmitted_fields(node);
     HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
         char key[HM_NAME_MAX + 16];
         snprintf(key, sizeof key, "failing log %s", (*named)->name.text);

@@ -361,6 +361,50 @@ def test_a_restore_on_another_machine_fences_old_control_nodes():
         until("it has joined", lambda: nodes[0].is_healthy() and nodes[0].facts()["epoch"] == str(1 + EPOCH), 30)
 
 
+def test_doctor_names_the_hosts_that_the_backup_lacks():
+    """Neither a revoked host nor a machine that was never a member is reported."""
+    def list_unadmitted(node):
+        findings = json.loads(hivemind("doctor", "-c", node.file, "--format", "json").stdout)["findings"]
+        return [one["what"].split()[0] for one in findings if one["check"] == "unadmitted-nodes"]
+
+    def create_token(name):
+        token = cluster.dir / f"online-token-of-{name}"
+        token.touch(0o600)
+        token.write_text(run_ok(control, "token create", "--roles", "host"))
+        return token
+
+    def add_host(name):
+        token = create_token(name)
+        return cluster.add(name, free_ports(1)[0], "host", f"{join}token_file: {token}\n")
+
+    with Cluster() as cluster:
+        (control,), join = control_plane(cluster, 1)
+        file = cluster.dir / "backup"
+        revoked = add_host("revoked").start()
+        until("the first host has joined", revoked.is_healthy)
+        run_ok(control, "control backup", file)
+        late, stranger = add_host("late").start(), add_host("stranger")
+        until("the second host has joined", late.is_healthy)
+
+        control.kill()
+        revoked.kill()
+        shutil.rmtree(control.data)
+        assert restore(control, file, "--yes").returncode == 0
+        until("the restored node leads", control.start().is_healthy)
+        until("doctor names the second host", lambda: list_unadmitted(control) == ["late"], 90)
+        run_ok(control, "revoke", "revoked", "--yes")
+        for node, field in (revoked, "joining.revoked"), (stranger, "joining.obstacle"):
+            node.start()
+            until(f"{node.name} is refused", lambda node=node, field=field: field in node.facts())
+        assert list_unadmitted(control) == ["late"]
+        assert "late" not in control.members()
+
+        late.stop()
+        create_token("late")
+        until("the second host has joined with a new token", late.start().is_healthy)
+        assert not list_unadmitted(control)
+
+
 def test_a_node_with_all_roles_regains_its_services():
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, host",
