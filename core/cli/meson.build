@@ -53,6 +53,7 @@ cli_files_without_main = files(
   'framework/node_paths.c',
   'framework/plugin_loading/admin_hooks.c',
   'framework/plugin_loading/module_commands.c',
+  'framework/plugin_loading/filter_schema.c',
   'framework/plugin_loading/module_loader.c',
   'framework/plugin_loading/module_output.c',
   'framework/printer.c',

@@ -281,19 +281,15 @@ static const char *copy_name(struct hm_conf *conf, const char *text)
 static const struct hm_conf_key *find_plugin(struct hm_conf *conf, const struct hm_conf_node *map,
                                              const char *name, const char **file)
 {
-    if (!hm_conf_has_plugin_keys(conf, map->schema) || hm_conf_row(map->schema, name) ||
-        !hm_conf_name_fits(HM_CONF_SERVICE, name)) {
+    if (!hm_conf_has_plugin_keys(conf, map->schema) ||
+        !hm_conf_may_name_plugin(map->schema, name)) {
         return NULL;
     }
     struct hm_conf_plugin plugin = {0};
     struct hm_conf_key *key = NULL;
     if (conf->plugin_keys->find(conf->plugin_keys->context, name, &plugin)) {
         key = hm_arena_alloc(&conf->arena, 1, sizeof *key);
-        *key = (struct hm_conf_key){.name = copy_name(conf, name),
-                                    .type = HM_CONF_MAP,
-                                    .child = plugin.schema,
-                                    .one_of = map->schema->keys[map->schema->count - 1].one_of,
-                                    .is_code_file = plugin.is_untrusted};
+        *key = hm_conf_plugin_key(map->schema, copy_name(conf, name), &plugin);
         *file = copy_name(conf, hm_buf_text(&plugin.file));
     }
     hm_buf_fini(&plugin.file);
@@ -385,6 +381,21 @@ struct hm_conf *hm_conf_new(const struct hm_conf_schema *schema, enum hm_conf_mo
 void hm_conf_allow_aliases(struct hm_conf *conf)
 {
     conf->allows_aliases = true;
+}
+
+bool hm_conf_may_name_plugin(const struct hm_conf_schema *schema, const char *name)
+{
+    return !hm_conf_row(schema, name) && hm_conf_name_fits(HM_CONF_SERVICE, name);
+}
+
+struct hm_conf_key hm_conf_plugin_key(const struct hm_conf_schema *schema, const char *name,
+                                      const struct hm_conf_plugin *plugin)
+{
+    return (struct hm_conf_key){.name = name,
+                                .type = HM_CONF_MAP,
+                                .child = plugin->schema,
+                                .one_of = schema->keys[schema->count - 1].one_of,
+                                .is_code_file = plugin->is_untrusted};
 }
 
 void hm_conf_accept_plugin_keys(struct hm_conf *conf, const struct hm_conf_plugin_keys *keys)

@@ -18,5 +18,11 @@ struct hm_conf_plugin_keys {
     void *context;
 };
 
+/* Returns true if `name` is a label, and is not a key of `schema`. */
+bool hm_conf_may_name_plugin(const struct hm_conf_schema *schema, const char *name);
+/* Returns the key of a plugin in a map with this schema. The key points to `name`, and has no help.
+ */
+struct hm_conf_key hm_conf_plugin_key(const struct hm_conf_schema *schema, const char *name,
+                                      const struct hm_conf_plugin *plugin);
 /* Call it before the first file is added. `keys` must be valid until the last file is added. */
 void hm_conf_accept_plugin_keys(struct hm_conf *conf, const struct hm_conf_plugin_keys *keys);

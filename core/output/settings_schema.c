@@ -117,7 +117,7 @@ static json_t *map_schema(const struct hm_conf_schema *schema, json_t *out)
         }
         json_object_set_new(
             properties, key->name,
-            json_pack("{s:s, s:[o]}", "description", key->help, "allOf", shape_schema(key)));
+            json_pack("{s:s*, s:[o]}", "description", key->help, "allOf", shape_schema(key)));
         json_t *group = group_schema(schema, key);
         if (group) {
             json_array_append_new(groups, group);

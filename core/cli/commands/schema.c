@@ -1,5 +1,6 @@
 /* `hivemind schema`: prints the JSON Schema of the configuration, or its manual. */
 #include "core/cli/framework/cli.h"
+#include "core/cli/framework/plugin_loading/filter_schema.h"
 #include "core/cli/framework/settings_reader.h"
 #include "core/conf/printer.h"
 
@@ -20,6 +21,7 @@ static int run_schema(struct hm_invocation *invocation)
     if (hm_invocation_option(invocation, 'm')) {
         hm_conf_print_manual(schema, "Configuration", &text);
     } else {
+        schema = hm_filter_schema_extend(schema, &loader, &arena);
         json_auto_t *json = hm_show_settings_schema(schema, "Hivemind configuration");
         hm_json_append(json, JSON_COMPACT, &text);
         hm_buf_append_text(&text, "\n");

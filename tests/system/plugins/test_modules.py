@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 from api_client import Api
-from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from dns_filter_cluster import WEB, Servers
 from dnsquery import A, NOERROR, NXDOMAIN, REFUSED, SERVFAIL, TXT, lookup
 from paths import ROOT
@@ -472,6 +472,12 @@ def test_the_example_dns_backend_answers_queries():
         server = Servers(cluster, [f"whoami: {{name: {name}}}"], modules=cluster.dir).wait().servers[0]
         assert lookup(server, name, A, source="127.0.0.3") == (NOERROR, [(A, 0, bytes([127, 0, 0, 3]))])
         assert lookup(server, name, TXT) == (NOERROR, [])
+
+        schema = json.loads(hivemind("schema", env={"HIVEMIND_MODULES": f"{cluster.dir}:{BUILD / 'modules'}"}).stdout)
+        item = schema["properties"]["dns"]["allOf"][0]["properties"]["filters"]["allOf"][0]["anyOf"][1]
+        assert "name" in item["properties"]["whoami"]["allOf"][0]["properties"]
+        assert {"required": ["whoami"]} in item["allOf"][0]["oneOf"], "an item has exactly one filter"
+        assert item["additionalProperties"] is False and "host" not in item["properties"], "a role is not a filter"
 
 
 LATE_BACKEND = """#include <hivemind/dns.h>
