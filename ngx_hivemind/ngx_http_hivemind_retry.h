@@ -1,4 +1,4 @@
-/* Decides which requests close=unresponsive may send to another instance. */
+/* Decides which requests may leave an unresponsive instance for another instance. */
 #pragma once
 
 #include <ngx_config.h>
