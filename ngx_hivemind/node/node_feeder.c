@@ -303,7 +303,7 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
     } else if (request->number == HM_NGINX_REQUEST_POSITION) {
         confirm_position(ctx, request);
     } else if (request->number == HM_NGINX_REQUEST_TRAFFIC) {
-        hm_traffic_report_reply(ctx, request, only->ready ? only->counts : NULL,
+        hm_traffic_report_reply(ctx, request, &only->builder, only->ready ? only->counts : NULL,
                                 uv_now(only->loop));
     } else {
         hm_https_on_request(&only->https, request);

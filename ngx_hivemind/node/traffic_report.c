@@ -12,6 +12,7 @@
 
 struct report {
     const struct hm_module_ctx *ctx;
+    const struct hm_route_builder *builder;
     struct hm_endpoint_counts *counts;
     struct hm_name service; /* empty: all services */
     uint32_t sample;
@@ -90,6 +91,12 @@ static void add_table_rows(struct report *report, const struct hm_counter_table 
         if (!is_wanted || !hm_name_is_service(&service)) {
             continue;
         }
+        /* The workers do not know the instances that nginx ignores. The cluster does, and reports
+         * no outage that would explain these errors. */
+        if (reading.counts.unserved &&
+            hm_route_builder_refuses_working(report->builder, &service)) {
+            reading.counts.unserved = 0;
+        }
         HM_APPEND(report->rows, report->row_count) = (struct hm_traffic_row){
             .service = service, .addr = reading.addr, .counts = reading.counts};
         if (table == &report->counts->services) {
@@ -117,9 +124,10 @@ static bool has_overflowed(const struct hm_endpoint_counts *counts, hm_ms since)
 }
 
 void hm_traffic_report_reply(struct hm_module_ctx *ctx, const struct hm_role_request *request,
+                             const struct hm_route_builder *builder,
                              struct hm_endpoint_counts *counts, hm_ms now)
 {
-    struct report report = {.ctx = ctx, .counts = counts};
+    struct report report = {.ctx = ctx, .builder = builder, .counts = counts};
     if (!hm_name_set(&report.service, (const char *)request->body.data, request->body.size)) {
         hm_module_reply(ctx, request->token, &(struct hm_reply){.status = HM_BAD_ARGUMENT});
         return;

@@ -112,14 +112,14 @@ static bool is_inner(const struct hm_route_builder *builder,
 }
 
 static void record_refusal(struct hm_route_builder *builder, const struct hm_route_key *service,
-                           const struct hm_name *host)
+                           const struct hm_route_refusal *refusal)
 {
     uint32_t at = hm_route_keys_find(&builder->refusing, service);
     if (at != HM_INDEX_END) {
-        builder->refused_hosts[at] = *host;
-    } else if (host->size) {
+        builder->refusals[at] = *refusal;
+    } else if (refusal->host.size) {
         size_t count = builder->refusing.count;
-        HM_APPEND(builder->refused_hosts, count) = *host;
+        HM_APPEND(builder->refusals, count) = *refusal;
         hm_route_keys_add(&builder->refusing, service);
     }
 }
@@ -128,22 +128,33 @@ static void record_refusal(struct hm_route_builder *builder, const struct hm_rou
 static void prune_refusals(struct hm_route_builder *builder)
 {
     struct hm_route_keys services = builder->refusing;
-    struct hm_name *hosts = builder->refused_hosts;
-    if (!HM_FIND(hosts, services.count, host, host->size == 0)) {
+    struct hm_route_refusal *refusals = builder->refusals;
+    if (!HM_FIND(refusals, services.count, refusal, refusal->host.size == 0)) {
         return;
     }
     builder->refusing = (struct hm_route_keys){0};
-    builder->refused_hosts = NULL;
+    builder->refusals = NULL;
     for (size_t i = 0; i < services.count; i++) {
-        record_refusal(builder, &services.items[i], &hosts[i]);
+        record_refusal(builder, &services.items[i], &refusals[i]);
     }
     hm_route_keys_fini(&services);
-    hm_free(hosts);
+    hm_free(refusals);
 }
 
 struct hm_name hm_route_builder_refused(const struct hm_route_builder *builder)
 {
-    return builder->refusing.count ? builder->refused_hosts[0] : (struct hm_name){0};
+    return builder->refusing.count ? builder->refusals[0].host : (struct hm_name){0};
+}
+
+bool hm_route_builder_refuses_working(const struct hm_route_builder *builder,
+                                      const struct hm_name *service)
+{
+    struct hm_route_key key;
+    if (!hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(service))) {
+        return false;
+    }
+    uint32_t at = hm_route_keys_find(&builder->refusing, &key);
+    return at != HM_INDEX_END && builder->refusals[at].has_working;
 }
 
 /* ---- a batch ---- */
@@ -209,7 +220,7 @@ struct service {
     struct variant variant; /* of the last instance */
     struct hm_name name;    /* in the letter case that the first host uses */
     bool is_declared;       /* a declared site or route names the service */
-    struct hm_name refused_host;
+    struct hm_route_refusal refusal;
     struct hm_rules_draft rules;
     struct hm_arena arena;
 };
@@ -314,7 +325,9 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
     const struct variant *variant = find_variant(service, instance);
     service->batch->work++;
     if (variant->is_refused) {
-        service->refused_host = instance->host->name;
+        service->refusal.host = instance->host->name;
+        service->refusal.has_working |=
+            instance->served && instance->healthy && !instance->host->braked;
         return;
     }
     if (variant->is_unprotected) {
@@ -551,7 +564,7 @@ static void publish_service(struct batch *batch, const struct hm_route_key *key)
     make_service(&service, key, &route);
     struct hm_route before = find_route(batch->writer->table, key);
     publish_route(batch, key, &before, hm_buf_view(&route));
-    record_refusal(batch->builder, key, &service.refused_host);
+    record_refusal(batch->builder, key, &service.refusal);
     hm_route_draft_fini(&service.draft);
     hm_rules_draft_fini(&service.rules);
     hm_arena_fini(&service.arena);
@@ -655,6 +668,6 @@ void hm_route_builder_fini(struct hm_route_builder *builder)
     hm_route_keys_fini(&builder->failed);
     hm_route_keys_fini(&builder->trusting);
     hm_route_keys_fini(&builder->refusing);
-    hm_free(builder->refused_hosts);
+    hm_free(builder->refusals);
     *builder = (struct hm_route_builder){0};
 }

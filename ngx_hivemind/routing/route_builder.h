@@ -12,16 +12,23 @@
  * work is one instance, which takes about a microsecond. */
 #define HM_ROUTE_BUILDER_BATCH_WORK 4000u
 
+/* The instances of one service that nginx ignores, because their addresses are local to this
+ * machine. A zeroed struct means that there are none. */
+struct hm_route_refusal {
+    struct hm_name host; /* the host of one such instance */
+    bool has_working;    /* for the cluster, one such instance works */
+};
+
 /* Tracks the routes that need an update. A zeroed struct is valid. */
 struct hm_route_builder {
-    struct hm_route_keys outdated; /* the catalog has changed; oldest first */
-    struct hm_route_keys failed;   /* the table was full */
-    struct hm_route_keys trusting; /* services that receive an identity from a login */
-    struct hm_route_keys refusing; /* services that have had an address local to this machine */
-    struct hm_name *refused_hosts; /* for each of `refusing`: such a host, or an empty name */
-    bool all;                      /* every route may be outdated */
-    bool is_behind;                /* the last batch left some routes outdated */
-    uint64_t pause_until_us;       /* see hm_route_builder_due_at */
+    struct hm_route_keys outdated;     /* the catalog has changed; oldest first */
+    struct hm_route_keys failed;       /* the table was full */
+    struct hm_route_keys trusting;     /* services that receive an identity from a login */
+    struct hm_route_keys refusing;     /* services that have had an address local to this machine */
+    struct hm_route_refusal *refusals; /* for each of `refusing` */
+    bool all;                          /* every route may be outdated */
+    bool is_behind;                    /* the last batch left some routes outdated */
+    uint64_t pause_until_us;           /* see hm_route_builder_due_at */
     /* Addresses that are local to this machine are routed only if a host at `own` announces
      * them. */
     struct hm_addr own;
@@ -49,6 +56,11 @@ void hm_route_builder_postpone(struct hm_route_builder *builder, hm_ms now);
 /* Returns a host that was rejected for announcing an address local to this machine, or an empty
  * name. */
 struct hm_name hm_route_builder_refused(const struct hm_route_builder *builder);
+
+/* Returns true if an instance of the service was rejected for that reason, although the instance
+ * is served and healthy, and its host is neither marked nor removed. */
+bool hm_route_builder_refuses_working(const struct hm_route_builder *builder,
+                                      const struct hm_name *service);
 
 /* Updates a batch of outdated routes, each service once, and returns the work done. If `is_behind`
  * is set afterwards, call it again. There is one route per announced service, and one per committed

@@ -76,7 +76,7 @@ static json_t *collect_figures(struct hm_endpoint_counts *counts, const char *se
                                      .fanout = {&target, 1},
                                      .sources = &source};
     hm_traffic_report_reply(NULL, &(struct hm_role_request){.body = hm_bytes_of_text(service)},
-                            counts, now);
+                            &(struct hm_route_builder){0}, counts, now);
     assert_true(hm_traffic_sums_merge(&round.sums, hm_buf_view(&last_reply), &source.window_ms));
     hm_traffic_sums_finish(&round.sums);
     json_t *figures = hm_traffic_describe_figures(NULL, &round, 1);
