@@ -20,7 +20,7 @@ enum hm_traffic_request {
      *
      *   failing     for each failing service, the array of its failing versions
      *   alerting    has a key for each service that is failing even without the requests that found
-     *               no working instance
+     *               no working instance; a version counts only if two or more tags have a share
      *   elevated    has a key for each other service with too many errors for an alert to end
      *   conclusive  true if every service that is not listed is known to have few errors */
     HM_TRAFFIC_REQUEST_ERRORS,

@@ -256,6 +256,7 @@ json_t *hm_traffic_describe_figures(const struct hm_module_ctx *ctx,
 
 /* ---- errors ---- */
 
+/* Leaves the split of the service in `listing`. */
 static json_t *list_failing_versions(struct listing *listing, const struct hm_name *service)
 {
     json_t *tags = json_array();
@@ -267,6 +268,14 @@ static json_t *list_failing_versions(struct listing *listing, const struct hm_na
         }
     }
     return tags;
+}
+
+/* Versions count attempts. If one version has all the traffic, its errors differ from those of the
+ * service only by the attempts that a retry has made up for, as during a restart. */
+static bool is_alerting(const struct hm_traffic_sum *service, const struct hm_split *split)
+{
+    size_t active_versions = HM_SUM(split->shares, split->count, share, share->percent > 0);
+    return service->alerts || (service->has_alerting_version && active_versions > 1);
 }
 
 /* Returns true if an nginx that may have reported errors earlier has no usable figures now. */
@@ -287,7 +296,7 @@ json_t *hm_traffic_describe_errors(const struct hm_module_ctx *ctx,
         const struct hm_traffic_sum *sum = listing.entries[listed].sum;
         json_t *tags = list_failing_versions(&listing, &sum->row.service);
         rows += 1 + json_array_size(tags);
-        if (sum->alerts) {
+        if (is_alerting(sum, &listing.split)) {
             json_object_set_new(alerting, sum->row.service.text, json_true());
         }
         json_object_set_new(sum->level == HM_ERRORS_FAILING ? failing : elevated,

@@ -130,7 +130,7 @@ void hm_traffic_sums_finish(struct hm_traffic_sums *sums)
             hm_traffic_sums_find(sums, &(struct hm_traffic_row){.service = sum->row.service});
         if (service && sum->row.tag.size) {
             raise_level(service, sum->level);
-            service->alerts |= is_version_alerting(sum, service->row.counts.unserved);
+            service->has_alerting_version |= is_version_alerting(sum, service->row.counts.unserved);
         } else if (service && sum->has_high_error_ratio) {
             service->instances_with_errors++;
         }

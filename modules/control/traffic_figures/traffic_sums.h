@@ -19,9 +19,10 @@ struct hm_traffic_sum {
     /* The worst level of one nginx. After hm_traffic_sums_finish, also that of the sum, and for a
      * service that of its versions. */
     enum hm_error_level level;
-    /* Like HM_ERRORS_FAILING in `level`, but without the requests that found no working instance.
-     */
+    /* Like HM_ERRORS_FAILING in `level`, but without the requests that found no working instance,
+     * and without the versions of a service. */
     bool alerts;
+    bool has_alerting_version; /* for a service, after hm_traffic_sums_finish */
     bool has_high_error_ratio; /* on at least one nginx */
     /* For a service, after hm_traffic_sums_finish: its instances that have a high error ratio. */
     uint32_t instances_with_errors;
