@@ -78,6 +78,7 @@ void hm_failure_decision_clear(struct hm_failure_decision *decision)
     decision->new_marks_at = HM_NEVER;
     decision->repeat_marks_at = HM_NEVER;
     decision->recovered_count = 0;
+    decision->closed_count = 0;
 }
 
 void hm_failure_decision_fini(struct hm_failure_decision *decision)
@@ -85,6 +86,7 @@ void hm_failure_decision_fini(struct hm_failure_decision *decision)
     hm_failure_decision_clear(decision);
     hm_free(decision->inquiries);
     hm_free(decision->recovered);
+    hm_free(decision->closed);
     hm_index_fini(&decision->by_id);
     hm_outbox_fini(&decision->outbox);
     *decision = (struct hm_failure_decision){0};
@@ -103,6 +105,9 @@ static void close_inquiry(struct hm_failure_decision *decision,
 {
     uint32_t at = (uint32_t)(inquiry - decision->inquiries);
     uint32_t last = (uint32_t)decision->count - 1;
+    if (inquiry->is_marked) {
+        HM_APPEND(decision->closed, decision->closed_count).id = inquiry->target.id;
+    }
     hm_index_remove(&decision->by_id, hm_hash_id(0, &inquiry->target.id), at);
     hm_free(inquiry->votes);
     *inquiry = decision->inquiries[last];
@@ -797,6 +802,10 @@ static hm_ms marks_due(const struct hm_failure_decision *decision)
 void hm_failure_decision_marks(struct hm_failure_decision *decision, hm_ms now,
                                struct hm_failure_marks *out)
 {
+    HM_EACH(decision->closed, decision->closed_count, member) {
+        HM_APPEND(out->closed, out->closed_count) = *member;
+    }
+    decision->closed_count = 0;
     if (now < marks_due(decision)) {
         return;
     }
@@ -808,6 +817,9 @@ void hm_failure_decision_marks(struct hm_failure_decision *decision, hm_ms now,
         }
         has_grace = true;
         if (inquiry->decided && (repeats || !inquiry->is_marked)) {
+            if (!inquiry->is_marked) {
+                HM_APPEND(out->begun, out->begun_count).id = inquiry->target.id;
+            }
             inquiry->is_marked = true;
             HM_APPEND(out->unresponsive, out->unresponsive_count).id = inquiry->target.id;
         }
@@ -829,6 +841,8 @@ void hm_failure_marks_fini(struct hm_failure_marks *marks)
 {
     hm_free(marks->unresponsive);
     hm_free(marks->recovered);
+    hm_free(marks->begun);
+    hm_free(marks->closed);
 }
 
 hm_ms hm_failure_decision_deadline(const struct hm_failure_decision *decision)

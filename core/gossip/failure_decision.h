@@ -92,14 +92,22 @@ struct hm_failure_decision {
     hm_ms repeat_marks_at;         /* when to return all marks, or HM_NEVER */
     struct hm_node_ref *recovered; /* marked members that have responded since `marked_at` */
     size_t recovered_count;
+    struct hm_node_ref *closed; /* marked members whose inquiry was closed; see hm_failure_marks */
+    size_t closed_count;
 };
 
-/* Marks to send to the nodes with a catalog. A zeroed struct is empty. */
+/* Marks to send to the nodes with a catalog, and changes to log. A zeroed struct is empty. */
 struct hm_failure_marks {
     struct hm_node_ref *unresponsive;
     size_t unresponsive_count;
     struct hm_node_ref *recovered; /* send these first, because a member may be in both lists */
     size_t recovered_count;
+    struct hm_node_ref *begun; /* the members of `unresponsive` whose mark is new */
+    size_t begun_count;
+    /* Members whose mark is no longer repeated, although no observer has found them alive. They
+     * have rejoined or were removed, or the reports about them have expired. */
+    struct hm_node_ref *closed;
+    size_t closed_count;
 };
 
 void hm_failure_decision_init(struct hm_failure_decision *decision,
@@ -135,7 +143,7 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
 
 /* Fills the empty `out` with the marks that are due: all members in their grace period once a
  * second, and changes at most every 100 ms. Call after hm_failure_decision_gone, which starts the
- * grace periods. The caller frees `out`. */
+ * grace periods. `closed` is returned without a delay. The caller frees `out`. */
 void hm_failure_decision_marks(struct hm_failure_decision *decision, hm_ms now,
                                struct hm_failure_marks *out);
 void hm_failure_marks_fini(struct hm_failure_marks *marks);

@@ -167,6 +167,9 @@ static void log_line(struct cluster *cluster, size_t number, const struct hm_io_
     for (size_t i = 0; i < action->bytes.size; i++) {
         assert_true(action->bytes.data[i] >= ' '); /* always one line, whatever peers supply */
     }
+    if (cluster->log) {
+        hm_buf_printf(cluster->log, "%.*s\n", HM_TEXT(action->bytes));
+    }
     if (getenv("HM_TEST_LOG")) {
         printf("%8llu %s %.*s\n", (unsigned long long)cluster->now,
                cluster->configs[number].name.text, (int)action->bytes.size,

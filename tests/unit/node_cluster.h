@@ -79,6 +79,7 @@ struct cluster {
     size_t waits[NODES_MAX];     /* reports of waiting for other control nodes */
     size_t warnings;             /* warnings in the log */
     size_t unreached;            /* warnings about an unreachable joining node */
+    struct hm_buf *log;          /* receives the log lines of all nodes, if not NULL */
     bool marked[NODES_MAX];      /* the data directory has the file `founder` */
     struct hm_buf reply;         /* the last reply on a control connection */
     bool as_owner;               /* commands come from root */

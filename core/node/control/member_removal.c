@@ -19,7 +19,8 @@
 #define BATCH_MAX    1024u
 #define CONTROLS_MAX 8u /* control nodes that probe a member with few observers */
 
-#define MARKS_MAX 64u /* capacity of the message `unresponsive` */
+#define MARKS_MAX        64u /* capacity of the message `unresponsive` */
+#define LOGGED_NAMES_MAX 8u  /* names in one log line about marks */
 
 #define STOPS_MAX       4096u  /* further graceful stops are recorded as failures */
 #define STOP_REMOVAL_MS 60000u /* time for the removal after the grace period has ended */
@@ -343,12 +344,38 @@ static void send_mark_list(struct hm_node *node, struct hm_node_ref *members, si
     }
 }
 
+/* Logs one line for the whole list, because thousands of marks can change together. Omits removed
+ * members, whose removal is logged as an event. */
+static void log_mark_list(struct hm_node *node, const char *event, const struct hm_node_ref *list,
+                          size_t count)
+{
+    HM_LOCAL(hm_buf, names);
+    size_t member_count = 0;
+    HM_EACH(list, count, entry) {
+        const struct hm_member *member = hm_members_find(&node->view->members, &entry->id);
+        if (!member) {
+            continue;
+        }
+        if (member_count < LOGGED_NAMES_MAX) {
+            hm_buf_printf(&names, "%s%s", member_count ? "," : "", member->name.text);
+        }
+        member_count++;
+    }
+    if (member_count > 0) {
+        hm_io_queue_log(node, HM_LOG_INFO, event, "count=%zu names=%s", member_count,
+                        hm_buf_text(&names));
+    }
+}
+
 static void send_marks(struct hm_node *node)
 {
     HM_LOCAL(hm_failure_marks, marks);
     hm_failure_decision_marks(&node->member_removal->decision, node->now, &marks);
     send_mark_list(node, marks.recovered, marks.recovered_count, false);
     send_mark_list(node, marks.unresponsive, marks.unresponsive_count, true);
+    log_mark_list(node, "unresponsive mark ended", marks.recovered, marks.recovered_count);
+    log_mark_list(node, "unresponsive mark ended", marks.closed, marks.closed_count);
+    log_mark_list(node, "marked as unresponsive", marks.begun, marks.begun_count);
 }
 
 static void pump_failures(struct hm_node *node)

@@ -374,6 +374,28 @@ TEST(test_marks_are_batched_repeated_and_ended, begin, end)
     expect_marks(world, 0, 0);
 }
 
+static void expect_changes(struct world *world, size_t begun, size_t closed)
+{
+    HM_LOCAL(hm_failure_marks, marks);
+    hm_failure_decision_marks(&world->verdict, world->now, &marks);
+    assert_int_equal(marks.begun_count, begun);
+    assert_int_equal(marks.closed_count, closed);
+}
+
+TEST(test_each_change_of_a_mark_is_returned_once, begin, end)
+{
+    struct world *world = *test_state;
+    world->verdict.config.grace_ms = 10000;
+    report_by_all(world, 20, true);
+    expect_changes(world, 1, 0);
+    world->now += 1000;
+    expect_changes(world, 0, 0);
+    struct hm_peer rejoined = peer_of(20);
+    hm_failure_decision_forget(&world->verdict, &rejoined.id);
+    expect_changes(world, 0, 1);
+    expect_changes(world, 0, 0);
+}
+
 /* ---- thousands of inquiries ---- */
 
 #define FAILED_COUNT 500u

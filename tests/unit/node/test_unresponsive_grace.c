@@ -6,6 +6,9 @@
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 
+#include <stdlib.h>
+#include <string.h>
+
 enum { DNS = 3, FIRST_HOST = 5, SEEDS = 4, GRACE_MS = 20000, DETECTION_MS = 6000 };
 
 static void set_grace(struct cluster *cluster, hm_ms grace_ms)
@@ -169,6 +172,39 @@ TEST(test_a_stall_commits_nothing_and_its_mark_ends_everywhere)
         assert_int_equal(hm_node_view(cluster.nodes[0])->index, index);
         finish(&cluster);
     }
+}
+
+/* Returns the sum of the counts in the log lines with this message, and checks their names. */
+static size_t count_logged_members(struct hm_buf *log, const char *message)
+{
+    size_t sum = 0;
+    for (const char *at = hm_buf_text(log); (at = strstr(at, message)); at++) {
+        size_t count = strtoul(strstr(at, "count=") + strlen("count="), NULL, 10);
+        size_t commas = HM_SUM(at, strcspn(at, "\n"), character, *character == ',');
+        assert_int_equal(commas + 1, hm_min(count, (size_t)8));
+        sum += count;
+    }
+    return sum;
+}
+
+TEST(test_the_leader_logs_the_begin_and_the_end_of_each_mark_once)
+{
+    HM_LOCAL(hm_buf, log);
+    struct cluster cluster = {0};
+    start_cluster(&cluster, NODES_MAX);
+    cluster.log = &log;
+    for (size_t i = FIRST_HOST; i < NODES_MAX; i++) {
+        set_paused(&cluster, i, true);
+    }
+    run_without_removal(&cluster, 2 * DETECTION_MS);
+    assert_int_equal(count_logged_members(&log, "marked as unresponsive"), NODES_MAX - FIRST_HOST);
+    assert_int_equal(count_logged_members(&log, "unresponsive mark ended"), 0);
+    for (size_t i = FIRST_HOST; i < NODES_MAX; i++) {
+        set_paused(&cluster, i, false);
+    }
+    run_without_removal(&cluster, DETECTION_MS);
+    assert_int_equal(count_logged_members(&log, "unresponsive mark ended"), NODES_MAX - FIRST_HOST);
+    finish(&cluster);
 }
 
 static void send_mark(struct cluster *cluster, size_t from, size_t number)
