@@ -61,20 +61,33 @@ class Namespace:
     """A host: a network namespace at 10.9.0.NUMBER."""
 
     def __init__(self, net, number):
-        self.address = f"10.9.0.{number}"
+        self.address, self.link, self.bridge = f"10.9.0.{number}", f"veth{number}", net.bridge
+        self.create()
+
+    def create(self):
         own = os.readlink("/proc/self/ns/net")
         self.holder = subprocess.Popen(["unshare", "--net", "sleep", "infinity"], start_new_session=True)
         where = pathlib.Path(f"/proc/{self.holder.pid}/ns/net")
         while os.readlink(where) == own:
             assert self.holder.poll() is None
         self.inside = ["nsenter", "--target", str(self.holder.pid), "--net"]
-        self.link = f"veth{number}"
         _run("ip", "link", "add", self.link, "type", "veth", "peer", "name", "eth0", "netns",
              str(self.holder.pid))
-        _run("ip", "link", "set", self.link, "master", net.bridge, "up")
+        _run("ip", "link", "set", self.link, "master", self.bridge, "up")
         _run(*self.inside, "ip", "address", "add", f"{self.address}/24", "dev", "eth0")
         for link in ("lo", "eth0"):
             _run(*self.inside, "ip", "link", "set", link, "up")
+
+    def delete(self):
+        _run("ip", "link", "delete", self.link)  # with its namespace it would go some time later
+        self.holder.kill()
+        self.holder.wait()
+
+    def reboot(self):
+        """Replaces the namespace with an empty namespace. The old processes keep running, but reach nobody."""
+        self.delete()
+        self.create()
+        _run("ip", "neighbor", "flush", "dev", self.bridge)
 
     def leave(self):
         """It has no address but loopback until it moves."""
@@ -142,9 +155,7 @@ class Net:
 
     def close(self):
         for netns in self.namespaces:
-            _run("ip", "link", "delete", netns.link)  # with its namespace it would go some time later
-            netns.holder.kill()
-            netns.holder.wait()
+            netns.delete()
         _run("ip", "link", "delete", self.bridge)
 
 

@@ -10,7 +10,8 @@ PORT = 8080
 
 class Backend(http.server.BaseHTTPRequestHandler):
     """Answers its address. For /wait it answers after somebody has asked for /go; it reads no request body
-    before that either. /count tells how many requests it has seen."""
+    before that either. /count tells how many requests it has seen. /events sends one event before /go, and
+    another event afterwards."""
     protocol_version = "HTTP/1.1"
     go, seen = threading.Event(), []
 
@@ -22,6 +23,9 @@ class Backend(http.server.BaseHTTPRequestHandler):
             self.go.set()
         else:
             self.seen.append(self.path)
+        if self.path == "/events":
+            self.send_events()
+            return
         if self.path == "/wait":
             self.go.wait()
         length = int(self.headers.get("Content-Length", 0))
@@ -32,6 +36,12 @@ class Backend(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body.encode())
 
     do_POST = do_GET
+
+    def send_events(self):
+        self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nX-Accel-Buffering: no\r\n\r\ndata: first\n\n")
+        self.go.wait()
+        self.wfile.write(b"data: last\n\n")
+        self.close_connection = True
 
     def log_message(self, *args):
         pass

@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import re
 import select
 import subprocess
 import sys
@@ -14,6 +15,7 @@ import namespaces
 from blocking_backend import PORT
 from nginx import CONFIG, LINE_MODULE, expect, start_backend, temporary_nginx, until
 from nginx_stream import LOAD, Session
+from traffic_cluster import send_request
 
 pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net", "pid"), pytest.mark.needs("nginx_module")]
 
@@ -21,14 +23,25 @@ UPLOAD_BYTES = 32 << 20  # more than the buffers of both sides hold
 STREAM = """stream {
     upstream well { hivemind service=well; } server { listen 127.0.0.1:%(well)d; proxy_pass well; }
     upstream ill { hivemind service=ill; } server { listen 127.0.0.1:%(ill)d; proxy_pass ill; }
+    upstream closing { hivemind service=ill close=failing; } server { listen 127.0.0.1:%(closing)d; proxy_pass closing; }
 }"""
 
 
 class Machine:
     def __init__(self, netns, name):
         self.netns, self.name = netns, name
-        self.server = subprocess.Popen([*netns.inside, sys.executable, "-m", "blocking_backend", name])
-        until(f"{name} serves", lambda: self.query("/count") == "0")
+        self.start_server()
+
+    def start_server(self):
+        self.server = subprocess.Popen([*self.netns.inside, sys.executable, "-m", "blocking_backend", self.name])
+        until(f"{self.name} serves", lambda: self.query("/count") == "0")
+
+    def reboot(self):
+        """The machine loses its connections without closing them."""
+        self.netns.reboot()
+        self.server.kill()
+        self.server.wait()
+        self.start_server()
 
     def endpoint(self, service, state="passing"):
         return f"endpoint {service} {self.netns.address}:{PORT} 1 {state} {self.name}"
@@ -83,7 +96,7 @@ def machines():
 @pytest.fixture
 def nginx():
     with temporary_nginx(LINE_MODULE) as nginx:
-        nginx.values.update(well=5001, ill=5002)
+        nginx.values.update(well=5001, ill=5002, closing=5003)
         nginx.write(CONFIG.replace("load_module %(module)s;", LOAD).replace(
             "access_log off;", "access_log off; client_max_body_size 0;") + STREAM)
         nginx.start()
@@ -195,13 +208,74 @@ def test_requests_leave_a_marked_machine_only_for_a_passing_instance(nginx, mach
     assert all(session.got.endswith(b"ill") for session in sessions)
 
 
+def test_a_mark_ends_only_what_can_be_repeated(nginx, machines):
+    well, ill = machines
+    vhost = "vhost ill.example ill"
+    expect(nginx.feed(ill.endpoint("ill"), vhost), "ok")
+    order = Person(nginx, "/wait", "ill.example", "POST", b"once")
+    events = Session(nginx, "http", b"GET /events HTTP/1.0\r\nHost: ill.example\r\n\r\n")
+    session = Session(nginx, "ill", b"GET /wait HTTP/1.0\r\n\r\n")
+    until("the first event has arrived", lambda: events.is_open() and b"first" in events.got)
+    page = Person(nginx, "/wait", "ill.example")
+    closing = Session(nginx, "closing", b"GET /wait HTTP/1.0\r\n\r\n")
+    until("the requests have arrived", lambda: ill.query("/count") == "5")
+    ill.cut()
+    unconnected = Session(nginx, "ill", b"GET / HTTP/1.0\r\n\r\n")
+    expect(nginx.feed(ill.endpoint("ill", "marked"), well.endpoint("ill"), vhost), "ok")
+    well.query("/go")
+    until("the GET request has moved", lambda: not page.waits())
+    expect(page.answer, (200, "well"))
+    until("the unconnected session has moved", lambda: not unconnected.is_open())
+    assert unconnected.got.endswith(b"well"), unconnected.got
+    until("close=failing has ended its session", lambda: not closing.is_open())
+    closed, _, _ = select.select([events.socket, session.socket], [], [], 1)
+    assert not closed and order.waits(), order.answer
+
+    ill.heal()
+    expect(nginx.feed(ill.endpoint("ill"), well.endpoint("ill"), vhost), "ok")
+    ill.query("/go")
+    until("the other responses are complete", lambda: not (order.waits() or events.is_open() or session.is_open()))
+    expect(order.answer, (200, "ill 4"))
+    assert b"last" in events.got and session.got.endswith(b"ill"), (events.got, session.got)
+
+
+def test_streams_end_when_a_marked_machine_has_rebooted(nginx, machines):
+    """The machine returns before its removal, and nginx has no data to send that the machine could refuse."""
+    well, ill = machines
+    vhost = "vhost ill.example ill"
+    expect(nginx.feed(ill.endpoint("ill"), vhost), "ok")
+    events = Session(nginx, "http", b"GET /events HTTP/1.0\r\nHost: ill.example\r\n\r\n")
+    session = Session(nginx, "ill", b"GET /wait HTTP/1.0\r\n\r\n")
+    until("the requests have arrived", lambda: ill.query("/count") == "2" and events.is_open() and b"first" in events.got)
+    ill.reboot()
+    assert events.is_open() and session.is_open()
+    expect(nginx.feed(ill.endpoint("ill", "marked"), well.endpoint("ill"), vhost), "ok")
+    until("the stream and the session have ended", lambda: not (events.is_open() or session.is_open()))
+
+
+def test_errors_count_while_a_host_is_only_suspected(nginx):
+    port = start_backend()
+    unserved = {"passing": "0", "suspect": "0", "failing": "1", "marked": "1", "braked": "1"}
+    expect(nginx.feed(*(f"endpoint {state} 127.0.0.1:{port} 1 {state} h" for state in unserved),
+                      *(f"vhost {state}.example {state}" for state in unserved)), "ok")
+    for state in unserved:
+        expect(nginx.get(f"/x/busy/{port}", f"{state}.example")[0], 503)
+
+    def read_counter(name):
+        metrics = send_request(nginx.http, "/status", {"Accept": "text/plain"})[1]
+        return dict(re.findall(rf'^hivemind_nginx_service_{name}_total{{service="(\w+)"}} (\d+)', metrics, re.M))
+
+    until("the errors are counted", lambda: read_counter("errors") == dict.fromkeys(unserved, "1"))
+    until("only the outages explain an error", lambda: read_counter("unserved") == unserved)
+
+
 @pytest.mark.full
 def test_sessions_outlast_a_long_stall_of_all_instances(nginx, machines):
     """The machines of a rack return together, but their marks end one after the other."""
     well, ill = machines
     expect(nginx.feed(ill.endpoint("ill")), "ok")
-    sessions = [Session(nginx, "ill", b"GET /wait HTTP/1.0\r\n\r\n") for _ in range(2)]
-    until("the sessions have arrived", lambda: ill.query("/count") == "2")
+    sessions = [Session(nginx, door, b"GET /wait HTTP/1.0\r\n\r\n") for door in ("closing", "closing", "ill")]
+    until("the sessions have arrived", lambda: ill.query("/count") == "3")
     ill.cut()
     sessions[0].socket.sendall(b"unacknowledged")
     expect(nginx.feed(ill.endpoint("ill", "marked"), well.endpoint("ill", "marked")), "ok")
@@ -211,5 +285,9 @@ def test_sessions_outlast_a_long_stall_of_all_instances(nginx, machines):
     expect(nginx.feed(ill.endpoint("ill", "marked"), well.endpoint("ill")), "ok")
     until("a session has ended", lambda: not all(session.is_open() for session in sessions))
     assert time.monotonic() - returned > 1, "the second mark had no time to end"
-    until("both sessions have ended", lambda: not any(session.is_open() for session in sessions))
+    until("close=failing has ended both sessions", lambda: not any(session.is_open() for session in sessions[:2]))
+    closed, _, _ = select.select([sessions[2].socket], [], [], 11)
+    assert not closed, "neither the mark nor the probes end an ordinary session"
+    expect(nginx.feed(well.endpoint("ill")), "ok")
+    until("the removal has ended that session", lambda: not sessions[2].is_open())
     ill.heal()

@@ -5,15 +5,14 @@ import contextlib
 import json
 import re
 import socket
-import subprocess
 
 import pytest
 
-from cluster import ENVIRONMENT, HIVEMIND, free_ports, until
+from cluster import free_ports, until
 from paths import ROOT
 from site_file import apply, route, site
 from stalling_backend import StallingBackend
-from traffic_cluster import TrafficCluster, send_request
+from traffic_cluster import TrafficCluster, follow_errors, send_request
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
 
@@ -26,17 +25,6 @@ def start_canary(cluster, proxies):
     cluster.run("announce", "Shop", proxies[0].bad, "--vhost", SHOP, "--tag", "v2")
     cluster.run("split", "shop", "v1=50", "v2=50")
     return [proxy.get(SHOP)[0] for proxy in proxies * 60].count(500)
-
-
-def follow_errors(cluster, node, kinds="service_errors,service_errors_cleared"):
-    """Starts `events --follow`. Returns the process, and a function that lists the events of all such processes."""
-    path = node.dir / "events"
-    with path.open("a") as output:
-        process = subprocess.Popen([HIVEMIND, "events", "--follow", "--kind", kinds, "--format", "json",
-                                    "--state", node.dir / "state", "--socket", node.socket], stdout=output, env=ENVIRONMENT)
-    cluster.callback(process.wait)
-    cluster.callback(process.kill)
-    return process, lambda: [json.loads(line) for line in path.read_text().splitlines()]
 
 
 def test_a_failing_canary_is_reported():

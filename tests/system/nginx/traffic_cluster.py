@@ -7,7 +7,7 @@ import os
 import signal
 import subprocess
 
-from cluster import DEADLINE_S, Cluster, free_ports, hivemind, until
+from cluster import DEADLINE_S, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from nginx_program import nginx_command
 from paths import NGINX_MODULE
 
@@ -49,6 +49,17 @@ def send_request(port, path, headers):
         connection.request("GET", path, headers=headers)
         response = connection.getresponse()
         return response.status, response.read().decode()
+
+
+def follow_errors(cluster, node, kinds="service_errors,service_errors_cleared"):
+    """Starts `events --follow`. Returns the process, and a function that lists the events of all such processes."""
+    path = node.dir / "events"
+    with path.open("a") as output:
+        process = subprocess.Popen([HIVEMIND, "events", "--follow", "--kind", kinds, "--format", "json",
+                                    "--state", node.dir / "state", "--socket", node.socket], stdout=output, env=ENVIRONMENT)
+    cluster.callback(process.wait)
+    cluster.callback(process.kill)
+    return process, lambda: [json.loads(line) for line in path.read_text().splitlines()]
 
 
 class TrafficProxy:
