@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 static const char *const kind_names[] = {
     [HM_CHECK_HTTP] = "",         [HM_CHECK_HTTPS] = "https", [HM_CHECK_TCP] = "tcp",
@@ -25,6 +26,9 @@ static const struct {
 /* The server name is stored at the start of the name field, as in " name=sni=HOST NAME". Release
  * 1.0 ignores a check with an unknown field, but reads this field as a display name. */
 #define SERVER_NAME "sni="
+
+#define HTTP_SCHEME  "http://"
+#define HTTPS_SCHEME "https://"
 
 static bool has_prefix(const char *text, const char *prefix)
 {
@@ -100,6 +104,32 @@ bool hm_check_tag_read_value(const char *text, struct hm_check_tag *out)
         size = 0;
     }
     return size == 0;
+}
+
+static bool has_scheme(const char *text, const char *scheme)
+{
+    return strncasecmp(text, scheme, strlen(scheme)) == 0;
+}
+
+bool hm_check_is_url(const char *text)
+{
+    return has_scheme(text, HTTP_SCHEME) || has_scheme(text, HTTPS_SCHEME);
+}
+
+bool hm_check_tag_read_url(const char *url, struct hm_check_tag *out)
+{
+    HM_ASSERT(hm_check_is_url(url));
+    bool uses_tls = has_scheme(url, HTTPS_SCHEME);
+    const char *authority = url + strlen(uses_tls ? HTTPS_SCHEME : HTTP_SCHEME);
+    const struct hm_bytes name = {(const uint8_t *)authority, strcspn(authority, ":/")};
+    HM_LOCAL(hm_buf, value);
+    hm_buf_append_text(&value, kind_names[uses_tls ? HM_CHECK_HTTPS : HM_CHECK_HTTP]);
+    hm_buf_append_text(&value, authority + name.size);
+    if (!hm_name_is_domain(name) || !hm_check_tag_read_value(hm_buf_text(&value), out)) {
+        return false;
+    }
+    snprintf(out->server_name, sizeof out->server_name, "%.*s", HM_TEXT(name));
+    return true;
 }
 
 static const char *get_tag_prefix(const struct hm_check_tag *check)

@@ -36,7 +36,7 @@ struct hm_check_tag {
     char path[HM_TAG_BYTES_MAX + 1]; /* path, with its leading slash; empty: none */
     char id[HM_TAG_BYTES_MAX + 1];   /* distinguishes several checks; may be empty */
     char name[HM_TAG_BYTES_MAX + 1]; /* display name; omitted if it does not fit */
-    /* Server name (SNI) and Host header of a check with TLS; empty: the default. */
+    /* Host header, gRPC authority and TLS server name (SNI); empty: the default. */
     char server_name[HM_TAG_BYTES_MAX + 1];
 };
 
@@ -46,6 +46,12 @@ const char *hm_check_tcp_warning(uint32_t port);
 /* Parses a check without the prefix of its tag, such as "tcp:8008". Returns false if the text is
  * not a valid check. */
 HM_MUST_USE bool hm_check_tag_read_value(const char *text, struct hm_check_tag *out);
+/* Returns true if `text` begins with http:// or https://. */
+bool hm_check_is_url(const char *text);
+/* Parses http[s]://NAME[:PORT]/PATH, for which hm_check_is_url must be true. NAME becomes the
+ * server name, and is never resolved. Returns false, with `*out` undefined, if NAME is not a domain
+ * name or the rest is not a valid check. */
+HM_MUST_USE bool hm_check_tag_read_url(const char *url, struct hm_check_tag *out);
 /* Returns true if a tag, or the first label of a long tag, begins like a check. */
 bool hm_check_tag_has_prefix(const char *tag);
 /* Parses a complete tag. Returns false if the tag is not a valid check. */

@@ -1,6 +1,7 @@
 #include "core/service/dropped_settings.h"
 
 #include "core/base/words.h"
+#include "core/service/check_tag.h"
 #include "core/service/lost_check.h"
 #include "core/service/site_selection.h"
 #include "core/service/site_settings.h"
@@ -82,6 +83,21 @@ static bool has_vhost(const struct hm_announce *announce, const char *name)
                        strncasecmp((const char *)vhost->name.data, name, size) == 0);
 }
 
+/* Returns true if `next_tag` is the check in `tag` with an explicit or different server name. */
+static bool sets_server_name(const char *next_tag, const char *tag)
+{
+    struct hm_check_tag check;
+    struct hm_check_tag next;
+    if (!hm_check_tag_read(tag, &check) || !hm_check_tag_read(next_tag, &next) ||
+        !*next.server_name) {
+        return false;
+    }
+    HM_LOCAL(hm_buf, renamed);
+    memcpy(check.server_name, next.server_name, sizeof check.server_name);
+    hm_check_tag_write(&check, &renamed);
+    return strcmp(hm_buf_text(&renamed), next_tag) == 0;
+}
+
 /* Returns true if `next` repeats the setting in `tag`, or explicitly gives it another value. */
 static bool specifies_setting(const struct hm_announce *next, const char *tag)
 {
@@ -90,7 +106,7 @@ static bool specifies_setting(const struct hm_announce *next, const char *tag)
         /* A plain --sticky drops the cookie attributes of --sticky=COOKIE. */
         bool replaces =
             strchr(next_tag, '=') && hm_bytes_equal(setting_key(tag), setting_key(next_tag));
-        if (strcmp(tag, next_tag) == 0 || replaces) {
+        if (strcmp(tag, next_tag) == 0 || replaces || sets_server_name(next_tag, tag)) {
             return true;
         }
     }

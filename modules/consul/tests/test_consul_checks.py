@@ -8,6 +8,7 @@ import pytest
 import grpc_peers
 from cluster import Cluster, free_ports, until
 from consul_node import start
+from web_servers import NAME, serve_plain
 
 
 def test_a_grpc_check_can_be_registered():
@@ -44,6 +45,17 @@ def test_checks_with_tls_can_be_registered():
                     check = {kind: f"127.0.0.1:{server.port}", f"{kind}UseTLS": True, "Interval": "200ms"}
                     assert api.send("PUT", "/v1/agent/service/register", {"Name": name, "Port": server.port, "Check": check})[0] == 200
                     until(f"{name} reports {expected}", lambda: any(expected in one[field] for one in api.get(f"/v1/health/checks/{name}")))
+
+
+def test_a_tag_sets_the_host_header_of_a_check_in_both_apis():
+    with Cluster() as cluster:
+        _, api = start(cluster, tokens=True)
+        port, tags = serve_plain(), [f"check=/health name=sni={NAME}"]
+        assert api.send("PUT", "/v1/agent/service/register", {"Name": "shop", "Port": port, "Tags": tags})[0] == 200
+        assert api.send("POST", "/services", {"name": "cart", "port": port, "tags": tags})[0] == 200
+        for name in "shop", "cart":
+            until(f"the check of {name} passes",
+                  lambda: [(one["Type"], one["Status"]) for one in api.get(f"/v1/health/checks/{name}")] == [("http", "passing")])
 
 
 @pytest.mark.namespaces("mount")

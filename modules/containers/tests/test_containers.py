@@ -13,6 +13,7 @@ import grpc_peers
 from cluster import Cluster, free_ports, until
 from container_reader import reader, services
 from fake_engine import Engine
+from web_servers import NAME, serve_plain
 
 
 @contextlib.contextmanager
@@ -221,6 +222,16 @@ def test_a_grpc_check_uses_the_published_port():
         until("the check passes", lambda: services(node) == {port: "served"})
         server.set_health(grpc_peers.NOT_SERVING)
         until("the check fails", lambda: "NOT_SERVING" in node.json("services", "shop")[0]["reason"])
+
+
+def test_a_check_url_names_the_site_and_uses_the_published_port():
+    port, inner = free_ports(2)
+    with machine() as (_, node, engine):
+        engine.run("shop-1", port, {"hivemind": f"shop {port} --check http://{NAME}:{inner}/health",
+                                    "hivemind.tagged": f"tagged {port} --tag 'check=:{inner}/health name=sni={NAME}'"})
+        engine.containers["shop-1".ljust(64, "_")]["NetworkSettings"]["Ports"][f"{inner}/tcp"] = [{"HostIp": "", "HostPort": str(serve_plain())}]
+        engine.emit_event("update", "shop-1")
+        until("both checks pass", lambda: services(node) == services(node, "tagged") == {port: "served"})
 
 
 def test_services_follow_container_health_and_shutdown():

@@ -1,6 +1,7 @@
 #include "modules/host/health_checks/check_probe.h"
 
 #include "core/base/socket_address.h"
+#include "core/service/tags.h"
 #include "modules/host/health_checks/check_grpc.h"
 #include "modules/host/health_checks/check_http.h"
 #include "modules/host/health_checks/check_tls.h"
@@ -18,9 +19,10 @@ struct hm_probe {
     struct hm_module_watch *watch;
     int fd; /* -1: the connection is closed */
     bool connected;
-    struct hm_grpc_call *grpc; /* NULL: not a gRPC probe */
-    struct hm_tls *tls;        /* NULL: plain HTTP or TCP */
-    uint32_t status;           /* expected HTTP status; 0: any of 2xx and 3xx */
+    struct hm_grpc_call *grpc;       /* NULL: not a gRPC probe */
+    struct hm_tls *tls;              /* NULL: plain HTTP or TCP */
+    uint32_t status;                 /* expected HTTP status; 0: any of 2xx and 3xx */
+    char host[HM_TAG_BYTES_MAX + 1]; /* the Host header of an HTTP probe */
     /* Empty for a TCP probe. A gRPC probe appends its responses to the server's frames. */
     struct hm_buf request;
     size_t sent; /* bytes of `request` sent so far */
@@ -77,15 +79,26 @@ static void end_by_disconnect(struct hm_probe *probe, const char *why)
     end_probe(probe, false, probe->grpc ? hm_grpc_call_explain_disconnect(probe->grpc, why) : why);
 }
 
+/* Applications reject an unknown host name with various 4xx codes, so the reason for such a status
+ * includes the Host header. */
+static void report_http_status(struct hm_probe *probe, bool passed)
+{
+    uint16_t status = probe->answer.status;
+    HM_LOCAL(hm_buf, why);
+    hm_buf_printf(&why, "HTTP status %u", status);
+    if (status >= 400 && status < 500) {
+        hm_buf_printf(&why, " (Host: %s)", probe->host);
+    }
+    report_result(probe, passed, hm_buf_text(&why));
+}
+
 static void continue_http_body(struct hm_probe *probe)
 {
     size_t body_bytes = probe->received - probe->answer.bytes;
     size_t required_bytes = hm_http_required_body_bytes(&probe->answer);
     bool passes = hm_http_passes(&probe->answer, probe->status);
     if (!passes || body_bytes >= required_bytes) {
-        char why[32];
-        snprintf(why, sizeof why, "HTTP status %u", probe->answer.status);
-        report_result(probe, passes, why);
+        report_http_status(probe, passes);
     }
     if (body_bytes >= (required_bytes ? required_bytes : HM_HTTP_BODY_BYTES_MAX)) {
         close_connection(probe);
@@ -267,6 +280,7 @@ static bool prepare_request(struct hm_probe *probe, const struct hm_addr *addr,
             return false;
         }
     } else if (plan->path) {
+        snprintf(probe->host, sizeof probe->host, "%s", host);
         hm_http_write_get(host, plan->path, &probe->request);
     }
     probe->tls = plan->tls ? hm_tls_open(probe->fd, plan->host, probe->grpc != NULL, why) : NULL;

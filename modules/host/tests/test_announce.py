@@ -7,9 +7,9 @@ import signal
 import socket
 import subprocess
 
-from cluster import HIVEMIND, Cluster, free_ports, until
+from cluster import HIVEMIND, Cluster, free_ports, hivemind, until
 from site_file import force, route, site
-from web_servers import NAME, serve_plain
+from web_servers import NAME, serve_plain, serve_tls
 
 
 @contextlib.contextmanager
@@ -42,10 +42,47 @@ def test_status_follows_the_first_check():
             expect_report(node, f"announce slow {unresponsive.getsockname()[1]} --check /", "NOT_READY", "timed out")
 
 
+def test_a_check_url_sets_the_host_header_and_the_server_name():
+    with single_node() as node:
+        port, tls_port = serve_plain(), serve_tls(node.dir)
+        expect_report(node, f"announce bare {port} --check /health", "NOT_READY", f"HTTP status 421 (Host: 127.0.0.1:{port})")
+        expect_report(node, f"announce other {port} --vhost {NAME} --check http://other.example/health", "NOT_READY",
+                      "HTTP status 421 (Host: other.example)")
+        expect_report(node, f"announce other-tls {tls_port} --check https://other.example/health", "NOT_READY", "TLS: ")
+        checks = {"plain": f"{port} --check http://{NAME}/health",
+                  "tls": f"{tls_port} --check https://{NAME}/health",
+                  "second-port": f"{port} --check https://{NAME}:{tls_port}/health",
+                  "tagged": f"{port} --tag 'check=/health name=sni={NAME}'"}
+        for name, arguments in checks.items():
+            expect_report(node, f"announce {name} {arguments} --wait-healthy", "OK")
+        # Release 2.0 reads this tag, so its daemon can run the check, also after a rollback.
+        assert node.json("services", "plain")[0]["tags"] == [f"check=/health name=sni={NAME}"]
+        node.stop()
+        until("the node is healthy", node.start().is_healthy)
+        for name in checks:
+            expect_report(node, f"undrain {name} --wait-healthy", "OK")
+
+
+def test_a_check_that_gains_a_host_name_is_not_reported_as_dropped():
+    with single_node() as node:
+        port = serve_plain()
+        assert node.cli("announce", "shop", port, "--check", "/health").returncode == 0
+        assert "drops settings" not in node.cli("announce", "shop", port, "--check", f"http://{NAME}/health").stderr
+        assert f"--tag 'check=/health name=sni={NAME}'" in node.cli("announce", "shop", port, "--check", "/health").stderr
+        assert "--tag check=/health" in node.cli("announce", "shop", port, "--check", f"http://{NAME}/other").stderr
+
+
+def test_an_invalid_check_url_is_not_taken_for_a_command():
+    for url in ("http://127.0.0.1:8080/health", "http://[::1]/health", "https://shop", "http://shop:65536/", "http:///health",
+                "http://user@shop/", "http://*.example/", "HTTP://shop/a b"):
+        done = hivemind("announce", "shop", 80, "--check", url)
+        assert done.returncode == 2 and "use http[s]://NAME[:PORT]/PATH" in done.stderr, done
+
+
 def test_check_commands_combine_with_other_checks():
     with single_node() as node:
         port = serve_plain()
-        checks = {"passes": ["tcp", "exit 0 # it's fine", "true"], "bad-page": ["/missing", "true"],
+        checks = {"passes": ["tcp", f"http://{NAME}/health", "exit 0 # it's fine", "true"], "bad-page": ["/missing", "true"],
                   "bad-first": ["false", "true"], "bad-last": ["tcp", "exit 0", "false"]}
         services = "services:\n"
         for name, values in checks.items():

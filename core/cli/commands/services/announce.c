@@ -72,7 +72,9 @@ static const struct argp_option options[] = {
      "Health check: /PATH (HTTP request), https/PATH (HTTPS request), tcp (TCP connection), "
      "grpc[/SERVICE] (gRPC health protocol), none, or a 'COMMAND' that must exit with code 0 (root "
      "only). To check a different port, use :8008/PATH, https:8443/PATH, tcp:8008 or "
-     "grpc:8008[/SERVICE]. Can be repeated; all checks must pass. By default, "
+     "grpc:8008[/SERVICE]. The Host header is the first --vhost, or else the address and port. "
+     "http[s]://NAME[:PORT]/PATH sends NAME as the Host header and the TLS server name, but still "
+     "connects to the instance. Can be repeated; all checks must pass. By default, "
      "the instance fails if its port was open and then stays closed for a second"},
     {"address", KEY_ADDRESS, "IP", 0,
      "IP address of the service, if it differs from the address of this node (root only)"},
@@ -126,7 +128,16 @@ static bool is_program(const char *path)
 static void add_check(struct arguments *own, const char *text, struct argp_state *state)
 {
     struct hm_check_tag check;
-    bool is_valid = hm_check_tag_read_value(text, &check);
+    bool is_url = hm_check_is_url(text);
+    bool is_valid =
+        is_url ? hm_check_tag_read_url(text, &check) : hm_check_tag_read_value(text, &check);
+    if (!is_valid && is_url) {
+        argp_error(state,
+                   "invalid --check %s: use http[s]://NAME[:PORT]/PATH, where NAME is the domain "
+                   "name for the Host header. A check always connects to the instance, so omit an "
+                   "IP address, as in /PATH or :8008/PATH",
+                   text);
+    }
     if (!is_valid && strncmp(text, "grpc:", strlen("grpc:")) == 0) {
         argp_error(state,
                    "invalid --check %s: use grpc[:PORT][/SERVICE], with a port from 1 to 65535",
