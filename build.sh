@@ -49,6 +49,8 @@ quick_testing='bind9-dnsutils libcmocka-dev python3-pytest'
 testing='bind9-dnsutils chromium libcmocka-dev g++ man-db openssl pebble python3-grpcio python3-hypothesis python3-pytest uacme zsh'
 dns_peers='caddy dnstap-ldns fstrm-bin haproxy unbound dnsmasq-base nsd knot bind9 pdns-server pdns-backend-sqlite3 bind9-utils knot-dnssecutils knot-dnsutils ldnsutils'
 machines='mmdebstrap nftables'
+# The portal of LemonLDAP::NG does not start without the two Perl libraries, which its package does not require.
+applications='gunicorn libgd-securityimage-perl libimage-magick-perl python3-django uwsgi-plugin-psgi'
 monitoring='prometheus python3-consul'
 website='mkdocs mkdocs-material'
 packaging='debhelper gnupg'
@@ -245,13 +247,27 @@ unpack() {
     apt-cache policy "$@" | grep Candidate >"$dir/.unpacked"
 }
 
+# unpacked_dependencies DIR: prints the dependencies of the packages that `unpack` has unpacked below DIR.
+unpacked_dependencies() {
+    local package
+    for package in "$1"/packages/*.deb; do dpkg-deb -f "$package" Depends; done |
+        tr ',' '\n' | sed 's/^ *//; s/[ (|:].*$//' | sort -u
+}
+
 # resolver_for_tests: installing systemd-resolved would change this machine's DNS resolution, so the package is only
 # unpacked, and its dependencies are installed. Only root can run the tests that use it.
 resolver_for_tests() {
-    local dir=build-san/debian package
+    local dir=build-san/debian
     if [ "$(id -u)" != 0 ] || ! unpack $dir systemd-resolved libsystemd-shared; then return 0; fi
-    need $(for package in $dir/packages/*.deb; do dpkg-deb -f "$package" Depends; done |
-        tr ',' '\n' | sed 's/^ *//; s/[ (|:].*$//' | grep -vE 'systemd|dbus' | sort -u)
+    need $(unpacked_dependencies $dir | grep -vE 'systemd|dbus')
+}
+
+# login_service_for_tests: installing LemonLDAP::NG would enable services and timers, and add sites to this machine's nginx.
+# Its packages are therefore only unpacked, and the Perl libraries that they need are installed.
+login_service_for_tests() {
+    local dir=build/lemonldap
+    if [ "$(id -u)" != 0 ] || ! unpack $dir liblemonldap-ng-{common,handler,portal}-perl; then return 0; fi
+    need $(unpacked_dependencies $dir | grep -e '-perl$' | grep -v lemonldap)
 }
 
 # packages_of SCRIPT..: prints the packages that the scripts name in lines `# packages: ..`.
@@ -444,13 +460,14 @@ run_tests() {
     nginx) packages+=" $nginx_testing" ;;
     integration | ci) packages+=" $integration" ;;
     full | soak)
-        packages+=" $integration $linting lintian valgrind"
+        packages+=" $integration $applications $linting lintian valgrind"
         if [ "$(uname -m)" != aarch64 ]; then packages+=" $(packages_of tests/arm64.sh)"; fi
         npm=$(command -v npm) || packages+=' npm' # npm may be installed without Debian's package
         ;;
     esac
     need $packages
     if [[ $1 != quick && $1 != nginx ]]; then resolver_for_tests; fi
+    if [ "$1" = full ]; then login_service_for_tests; fi
     choose_nginx_source # here, because the tests hide the output of their build
     # The tests see only the programs of these packages, so a missing package is noticed on every machine.
     if is_installed dpkg; then

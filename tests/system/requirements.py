@@ -35,8 +35,10 @@ PRIVILEGE_PROBES = {
 }
 # The privileges that root in a container lacks.
 EXTRA_PRIVILEGES = PRIVILEGE_PROBES.keys() - {"root"}
+LEMONLDAP = ROOT / "build/lemonldap"  # the packages that `./build.sh test --full` unpacks
 # Files that only some builds contain.
-BUILD_RESULTS = {"nginx_module": NGINX_MODULE, "static_program": BUILD / "modules/static_binary/hivemind-static"}
+BUILD_RESULTS = {"nginx_module": NGINX_MODULE, "static_program": BUILD / "modules/static_binary/hivemind-static",
+                 "lemonldap": LEMONLDAP / ".unpacked"}
 
 
 @functools.cache

@@ -18,7 +18,9 @@ from cluster import BUILD, Cluster, until
 from container_reader import reader, services
 from nginx_program import nginx_command
 from paths import ROOT
+from real_servers import DIRECTORY, START_DEADLINE_S, gunicorn_command
 from recipes import PODMAN, UNPACKED, unpack
+from site_file import apply, site
 
 pytestmark = [
     pytest.mark.full,
@@ -194,6 +196,30 @@ def check_engine(name):
                 until("both are served again", lambda: serve(shops))
             run(name, "exec", "shop-1", "/usr/bin/touch", "/ill")
             until("an ill one is left out", lambda: serve({"shop-2"}))
+
+
+@pytest.mark.needs("gunicorn", "django-admin")
+def test_a_django_container_is_updated_after_its_site_is_declared():
+    """Django accepts only the name of the site, also from a health check."""
+    published_label = re.search(r"labels: {hivemind: (shop --vhost .*)}", GUIDE)[1] + " --check /health"
+    declared_label = re.search(r'labels: {hivemind: "(.*)"}', GUIDE)[1]
+
+    def start_container(name, label):
+        run("docker", "run", "-d", "--name", name, "-v", "/usr:/usr:ro", "-v", f"{DIRECTORY}:/app:ro", "-p", f"{ADDRESS}::80",
+            "-e", f"ALLOWED_HOST={SITE}", "-e", f"INSTANCE={name}", "--tmpfs", "/tmp", "--label", f"hivemind={label}",
+            "empty", *gunicorn_command(80, "/app"))
+        until(f"{name} answers", lambda: any(name in fetch_site()[1] for _ in range(4)), START_DEADLINE_S)
+
+    with machine("docker") as node:
+        until("nginx has joined", lambda: len(node.members()) == 2)
+        start_container("shop-1", published_label)
+        with load():
+            apply(node, site(SITE, "shop"))
+            start_container("shop-2", declared_label)
+            run("docker", "stop", "shop-1")
+            run("docker", "rm", "shop-1")
+            until("only the new container is registered", lambda: list(services(node).values()) == ["served"])
+        assert node.json("services", "shop")[0]["health"] == "passing"
 
 
 @pytest.mark.slow
