@@ -73,9 +73,9 @@ static const struct argp_option options[] = {
      "grpc[/SERVICE] (gRPC health protocol), none, or a 'COMMAND' that must exit with code 0 (root "
      "only). To check a different port, use :8008/PATH, https:8443/PATH, tcp:8008 or "
      "grpc:8008[/SERVICE]. The Host header is the first --vhost, or else the address and port. "
-     "http[s]://NAME[:PORT]/PATH sends NAME as the Host header and the TLS server name, but still "
-     "connects to the instance. Can be repeated; all checks must pass. By default, "
-     "the instance fails if its port was open and then stays closed for a second"},
+     "http://NAME[:PORT]/PATH, or the same with https, sends NAME as the Host header and the TLS "
+     "server name, but still connects to the instance. Can be repeated; all checks must pass. "
+     "By default, the instance fails if its port was open and then stays closed for a second"},
     {"address", KEY_ADDRESS, "IP", 0,
      "IP address of the service, if it differs from the address of this node (root only)"},
     {"ttl", KEY_TTL, "TIME", 0,
