@@ -10,9 +10,26 @@ extern ngx_module_t ngx_http_hivemind_module;
 struct ngx_http_hivemind_location {
     /* The directive `hivemind_implicit_default` of a server; NGX_CONF_UNSET means `on`. */
     ngx_flag_t implicit_default;
+    /* The directive `hivemind_site_rules` of a server; NGX_CONF_UNSET means `on`. */
+    ngx_flag_t site_rules;
+    /* Only for a server: one of its locations names an upstream with `hivemind`. */
+    bool uses_cluster;
     /* The configured `client_max_body_size`; see ngx_http_hivemind_save_body_limit. */
     off_t body_bytes_max;
     /* This worker's copy of the location's proxy settings, for backends with TLS; NULL until a
      * request needs the copy. */
     ngx_http_upstream_conf_t *tls_settings;
 };
+
+static inline struct ngx_http_hivemind_location *
+ngx_http_hivemind_get_server_settings(const ngx_http_core_srv_conf_t *server)
+{
+    return ngx_http_get_module_loc_conf(server->ctx, ngx_http_hivemind_module);
+}
+
+/* Returns false if the request's server has `hivemind_site_rules off`. */
+static inline bool ngx_http_hivemind_has_site_rules(const ngx_http_request_t *r)
+{
+    const ngx_http_core_srv_conf_t *server = ngx_http_get_module_srv_conf(r, ngx_http_core_module);
+    return ngx_http_hivemind_get_server_settings(server)->site_rules != 0;
+}

@@ -24,32 +24,13 @@ static char *copy_text(ngx_pool_t *pool, struct hm_bytes text)
 
 /* ---- the size of the body ---- */
 
-/* The location configuration of these modules begins with a ngx_http_upstream_conf_t. */
-static bool passes_to_site(const ngx_conf_t *cf, ngx_http_hivemind_upstream_test *is_of_site)
-{
-    static const char *const names[] = {"ngx_http_proxy_module", "ngx_http_grpc_module",
-                                        "ngx_http_fastcgi_module", "ngx_http_uwsgi_module",
-                                        "ngx_http_scgi_module"};
-    const ngx_http_conf_ctx_t *block = cf->ctx;
-    for (ngx_module_t **module = cf->cycle->modules; *module; module++) {
-        if (!HM_FIND(names, HM_COUNT(names), name, ngx_strcmp((*module)->name, *name) == 0)) {
-            continue;
-        }
-        const ngx_http_upstream_conf_t *settings = block->loc_conf[(*module)->ctx_index];
-        if (settings->upstream && is_of_site(settings->upstream)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-void ngx_http_hivemind_save_body_limit(ngx_conf_t *cf, ngx_http_hivemind_upstream_test *is_of_site)
+void ngx_http_hivemind_save_body_limit(ngx_conf_t *cf, bool passes_to_site)
 {
     ngx_http_core_loc_conf_t *core = ngx_http_conf_get_module_loc_conf(cf, ngx_http_core_module);
     struct ngx_http_hivemind_location *location =
         ngx_http_conf_get_module_loc_conf(cf, ngx_http_hivemind_module);
     location->body_bytes_max = core->client_max_body_size;
-    if (passes_to_site(cf, is_of_site)) {
+    if (passes_to_site) {
         core->client_max_body_size = 0;
     }
 }

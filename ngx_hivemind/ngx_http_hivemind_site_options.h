@@ -7,13 +7,11 @@
 
 #pragma GCC visibility push(hidden)
 
-typedef bool ngx_http_hivemind_upstream_test(const ngx_http_upstream_srv_conf_t *upstream);
-
 /* Call for each block that nginx merges. nginx compares the length of a body with
  * `client_max_body_size` before any handler of the location runs. If the block passes its requests
  * to the upstream of a site, the function therefore removes that limit, and
  * ngx_http_hivemind_limit_body enforces it instead. */
-void ngx_http_hivemind_save_body_limit(ngx_conf_t *cf, ngx_http_hivemind_upstream_test *is_of_site);
+void ngx_http_hivemind_save_body_limit(ngx_conf_t *cf, bool passes_to_site);
 /* Applies the limit of `site`, which may be NULL, or else the limit of the location, to a main
  * request with a body. Returns NGX_OK or an HTTP status. */
 ngx_int_t ngx_http_hivemind_limit_body(ngx_http_request_t *r, const struct hm_site *site);

@@ -499,15 +499,22 @@ static ngx_int_t check_access(ngx_http_request_t *r, const struct hm_site *site)
     return status;
 }
 
+/* Returns the site whose rules apply to the request, or NULL. */
+static const struct hm_site *find_request_site(const ngx_http_request_t *r)
+{
+    if (!hm_table_has_rules(&ngx_hivemind_table) || !ngx_http_hivemind_has_site_rules(r)) {
+        return NULL;
+    }
+    return ngx_hivemind_find_site(r->headers_in.server);
+}
+
 /* As the module's context of a request: the site has no response headers. */
 static char without_headers;
 
 bool ngx_http_hivemind_apply_site_headers(ngx_http_request_t *r)
 {
-    if (r != r->main || !hm_table_has_rules(&ngx_hivemind_table)) {
-        return true;
-    }
-    return ngx_http_hivemind_set_site_headers(r, ngx_hivemind_find_site(r->headers_in.server));
+    const struct hm_site *site = r == r->main ? find_request_site(r) : NULL;
+    return !site || ngx_http_hivemind_set_site_headers(r, site);
 }
 
 static bool has_body(const ngx_http_request_t *r)
@@ -521,12 +528,8 @@ static __attribute__((noinline)) ngx_int_t apply_site_rules(ngx_http_request_t *
     if (ngx_http_hivemind_is_login_check(r)) {
         return ngx_http_hivemind_prepare_login_check(r);
     }
-    const struct hm_site *site = NULL;
-    ngx_int_t status = NGX_OK;
-    if (hm_table_has_rules(&ngx_hivemind_table)) {
-        site = ngx_hivemind_find_site(r->headers_in.server);
-        status = check_access(r, site);
-    }
+    const struct hm_site *site = find_request_site(r);
+    ngx_int_t status = site ? check_access(r, site) : NGX_OK;
     if (!site || site->header_count == 0) { /* spares the header filter a lookup */
         ngx_http_set_ctx(r, &without_headers, ngx_http_hivemind_module);
     }

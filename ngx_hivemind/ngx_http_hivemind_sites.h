@@ -32,5 +32,6 @@ ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf);
 /* Call after the configuration is parsed. If the configuration uses the name of a variable from
  * before release 1.0, logs the new name and returns NGX_ERROR. */
 ngx_int_t ngx_http_hivemind_reject_renamed_variables(ngx_conf_t *cf);
-/* Installs the selection of the sites server. Call after the configuration is parsed. */
+/* Installs the selection of the sites server. Call after the configuration is parsed. Logs the
+ * reason and returns NGX_ERROR if a server without site rules shares a port with the sites. */
 ngx_int_t ngx_http_hivemind_add_sites(ngx_conf_t *cf);
