@@ -35,28 +35,8 @@ void ngx_http_hivemind_save_body_limit(ngx_conf_t *cf, bool passes_to_site)
     }
 }
 
-/* nginx reads the limit from the location while it receives a body of unknown length, so the
- * request gets a copy of the location. */
-static bool set_streaming_limit(ngx_http_request_t *r, off_t limit)
-{
-    const ngx_http_core_loc_conf_t *core = ngx_http_get_module_loc_conf(r, ngx_http_core_module);
-    if (core->client_max_body_size == limit) {
-        return true;
-    }
-    void **modules = ngx_palloc(r->pool, ngx_http_max_module * sizeof *modules);
-    ngx_http_core_loc_conf_t *copy = ngx_palloc(r->pool, sizeof *copy);
-    if (modules == NULL || copy == NULL) {
-        return false;
-    }
-    *copy = *core;
-    copy->client_max_body_size = limit;
-    ngx_memcpy(modules, r->loc_conf, ngx_http_max_module * sizeof *modules);
-    modules[ngx_http_core_module.ctx_index] = copy;
-    r->loc_conf = modules;
-    return true;
-}
-
-ngx_int_t ngx_http_hivemind_limit_body(ngx_http_request_t *r, const struct hm_site *site)
+/* Returns true, and logs an error, if `size` bytes exceed the limit of the site or the location. */
+static bool exceeds_limit(const ngx_http_request_t *r, const struct hm_site *site, off_t size)
 {
     const struct ngx_http_hivemind_location *location =
         ngx_http_get_module_loc_conf(r, ngx_http_hivemind_module);
@@ -70,18 +50,39 @@ ngx_int_t ngx_http_hivemind_limit_body(ngx_http_request_t *r, const struct hm_si
             setting = "max_body_size in the site file";
         }
     }
-    if (limit && r->headers_in.content_length_n > limit && !r->discard_body) {
-        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
-                      "client intended to send too large body: %O bytes, but %s is %O",
-                      r->headers_in.content_length_n, setting, limit);
-        r->expect_tested = 1; /* sends no "100 Continue" */
-        (void)ngx_http_discard_request_body(r);
-        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_BODY_TOO_LARGE);
+    if (limit == 0 || size <= limit) {
+        return false;
     }
-    if (r->headers_in.chunked && !set_streaming_limit(r, limit)) {
-        return NGX_HTTP_INTERNAL_SERVER_ERROR;
+    ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                  "client intended to send too large body: %O bytes, but %s is %O", size, setting,
+                  limit);
+    return true;
+}
+
+ngx_int_t ngx_http_hivemind_limit_body(ngx_http_request_t *r, const struct hm_site *site)
+{
+    if (r->discard_body || !exceeds_limit(r, site, r->headers_in.content_length_n)) {
+        return NGX_OK;
     }
-    return NGX_OK;
+    r->expect_tested = 1; /* sends no "100 Continue" */
+    (void)ngx_http_discard_request_body(r);
+    return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_BODY_TOO_LARGE);
+}
+
+ngx_int_t ngx_http_hivemind_limit_chunks(ngx_http_request_t *r, const struct hm_site *site)
+{
+    /* HTTP/1 counts the bytes in the first field, and the later versions in the second field. */
+    off_t size = ngx_max(r->headers_in.content_length_n, r->request_body->received);
+    if (!exceeds_limit(r, site, size)) {
+        return NGX_OK;
+    }
+    /* The page of `error_page` gets no part of the body, so that no limit refuses that page too. */
+    r->headers_in.content_length_n = ngx_min(r->headers_in.content_length_n, 0);
+    r->request_body->bufs = NULL;
+    /* While it sends that page, nginx would otherwise accept the rest, and proxy the request. */
+    r->read_event_handler = ngx_http_block_reading;
+    r->lingering_close = 1;
+    return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_BODY_TOO_LARGE);
 }
 
 /* ---- response headers ---- */

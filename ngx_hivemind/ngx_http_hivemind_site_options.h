@@ -10,11 +10,14 @@
 /* Call for each block that nginx merges. nginx compares the length of a body with
  * `client_max_body_size` before any handler of the location runs. If the block passes its requests
  * to the upstream of a site, the function therefore removes that limit, and
- * ngx_http_hivemind_limit_body enforces it instead. */
+ * the next two functions enforce it instead. */
 void ngx_http_hivemind_save_body_limit(ngx_conf_t *cf, bool passes_to_site);
-/* Applies the limit of `site`, which may be NULL, or else the limit of the location, to a main
- * request with a body. Returns NGX_OK or an HTTP status. */
+/* Applies the limit of `site`, which may be NULL, or else the limit of the location, to the
+ * Content-Length of a main request. Returns NGX_OK or an HTTP status. */
 ngx_int_t ngx_http_hivemind_limit_body(ngx_http_request_t *r, const struct hm_site *site);
+/* Call from a request body filter. Applies the same limit to the received part of a body of unknown
+ * length. Returns NGX_OK, or an HTTP status after it has dropped the body and stopped reading. */
+ngx_int_t ngx_http_hivemind_limit_chunks(ngx_http_request_t *r, const struct hm_site *site);
 
 /* Call from a header filter. Returns false if memory is exhausted. */
 bool ngx_http_hivemind_set_site_headers(ngx_http_request_t *r, const struct hm_site *site);

@@ -555,6 +555,19 @@ static ngx_int_t apply_rules(ngx_http_request_t *r)
     return NGX_DECLINED;
 }
 
+static ngx_http_request_body_filter_pt next_body_filter;
+
+static ngx_int_t filter_request_body(ngx_http_request_t *r, ngx_chain_t *chunks)
+{
+    if (r->headers_in.chunked) { /* for every HTTP version, this means an unknown length */
+        ngx_int_t status = ngx_http_hivemind_limit_chunks(r, find_request_site(r));
+        if (status != NGX_OK) {
+            return status;
+        }
+    }
+    return next_body_filter(r, chunks);
+}
+
 /* The handler is the last one before the access phase. That is after `return` and `real_ip`, and
  * neither `satisfy any` nor a subrequest skips it. nginx runs a phase's list from its end. */
 ngx_int_t ngx_http_hivemind_add_rules(ngx_http_core_main_conf_t *core)
@@ -566,5 +579,7 @@ ngx_int_t ngx_http_hivemind_add_rules(ngx_http_core_main_conf_t *core)
     ngx_http_handler_pt *handlers = list->elts;
     ngx_memmove(handlers + 1, handlers, (list->nelts - 1) * sizeof *handlers);
     handlers[0] = apply_rules;
+    next_body_filter = ngx_http_top_request_body_filter;
+    ngx_http_top_request_body_filter = filter_request_body;
     return NGX_OK;
 }

@@ -25,7 +25,7 @@ const struct hm_site *ngx_http_hivemind_find_service(const struct hm_name *servi
  * impossible. A request that lacks the prefix, because of a URI in `proxy_pass`, stays as it is.
  * An empty prefix removes only the extra leading slashes. */
 bool ngx_http_hivemind_remove_prefix(ngx_http_request_t *r, struct hm_bytes prefix);
-/* Installs the handler that applies site rules (ngx_http_hivemind_site_rules.c). */
+/* Installs the handler and the filter that apply site rules (ngx_http_hivemind_site_rules.c). */
 ngx_int_t ngx_http_hivemind_add_rules(ngx_http_core_main_conf_t *core);
 /* Adds the variables (ngx_http_hivemind_variables.c), before the configuration is read. */
 ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf);
