@@ -9,6 +9,10 @@
 
 /* nginx's default limit for a request line is 8k, and the identity provider adds parameters. */
 #define TARGET_BYTES_MAX 6144u
+/* A client waits while nginx discards the body of an answer. At either limit, nginx closes the
+ * connection to the login service instead. */
+#define BODY_BYTES_MAX (1024 * 1024)
+#define BODY_WAIT_MS   500
 
 enum stage { STAGE_RUNNING, STAGE_ENDED, STAGE_ADMITTED, STAGE_REFUSED };
 
@@ -19,20 +23,26 @@ struct check {
     struct hm_site_login login;   /* a copy in the pool */
     uint32_t site;                /* the site's number and traits */
     unsigned traits;
-    const ngx_http_upstream_t *upstream; /* NULL until the check is routed to the login service */
-    ngx_int_t status;                    /* for STAGE_REFUSED */
+    ngx_http_upstream_t *upstream; /* NULL until the check is routed to the login service */
+    ngx_int_t status;              /* for STAGE_REFUSED */
     ngx_http_post_subrequest_t completion;
+    ngx_event_t body_timer; /* set only while nginx reads the body of the answer */
 };
 
-static void keep_check(void *data)
+/* Also the cleanup handler, which identifies the checks in the pool. */
+static void stop_body_timer(void *data)
 {
+    struct check *check = data;
+    if (check->body_timer.timer_set) {
+        ngx_del_timer(&check->body_timer);
+    }
 }
 
 /* Returns the newest check of the main request, or NULL. */
 static struct check *find_check(const ngx_http_request_t *r)
 {
     for (const ngx_pool_cleanup_t *cleanup = r->pool->cleanup; cleanup; cleanup = cleanup->next) {
-        if (cleanup->handler == keep_check) {
+        if (cleanup->handler == stop_body_timer) {
             return cleanup->data;
         }
     }
@@ -93,7 +103,7 @@ static ngx_int_t begin_check(ngx_http_request_t *r, const struct hm_site *site,
                             .traits = site->traits,
                             .status = NGX_HTTP_INTERNAL_SERVER_ERROR,
                             .completion = {ngx_http_hivemind_end_login_check, check}};
-    cleanup->handler = keep_check;
+    cleanup->handler = stop_body_timer;
     ngx_http_request_t *subrequest;
     if (!copy_text(r->pool, &check->login.path) || !copy_text(r->pool, &check->login.sign_in) ||
         ngx_http_subrequest(r, &location, NULL, &subrequest, &check->completion,
@@ -101,8 +111,8 @@ static ngx_int_t begin_check(ngx_http_request_t *r, const struct hm_site *site,
         return check->status;
     }
     subrequest->request_body = no_body;
-    subrequest->header_only = 1;
-    subrequest->error_page = 1; /* disables `error_page` */
+    subrequest->header_only = 1; /* see ngx_http_hivemind_begin_login_body */
+    subrequest->error_page = 1;  /* disables `error_page` */
     check->stage = STAGE_RUNNING;
     return NGX_AGAIN;
 }
@@ -146,7 +156,65 @@ ngx_int_t ngx_http_hivemind_end_login_check(ngx_http_request_t *r, void *data, n
     if (check->stage == STAGE_RUNNING) {
         check->stage = STAGE_ENDED;
     }
-    return result;
+    stop_body_timer(check);
+    /* An error after complete headers, such as an invalid chunk, would end the client's request. */
+    bool has_answer = check->upstream && check->upstream->header_sent;
+    return result == NGX_ERROR && has_answer ? NGX_OK : result;
+}
+
+/* ---- the body of the answer ---- */
+
+/* Makes nginx end the check as if the body were complete. Unless the body is indeed complete, nginx
+ * closes the connection. */
+static void abandon_body(ngx_http_upstream_t *upstream)
+{
+    upstream->length = 0;
+}
+
+static void handle_body_timeout(ngx_event_t *timer)
+{
+    const struct check *check = timer->data;
+    ngx_connection_t *connection = check->upstream->peer.connection;
+    if (connection) { /* NULL if the client has left, and nginx has yet to free the request */
+        abandon_body(check->upstream);
+        ngx_post_event(connection->read, &ngx_posted_events);
+    }
+}
+
+/* Returns true if the answer has a body after which the connection can be reused. */
+static bool has_body_to_discard(const ngx_http_upstream_headers_in_t *answer)
+{
+    bool has_small_body =
+        answer->content_length_n > 0 && answer->content_length_n <= BODY_BYTES_MAX;
+    return !answer->connection_close && (answer->chunked || has_small_body);
+}
+
+void ngx_http_hivemind_begin_login_body(ngx_http_request_t *r)
+{
+    struct check *check = r->post_subrequest->data;
+    ngx_http_upstream_t *upstream = check->upstream;
+    /* Without a connection, the headers are those of nginx's own error page. */
+    if (!upstream || !upstream->peer.connection || !has_body_to_discard(&upstream->headers_in)) {
+        return;
+    }
+    r->header_only = 0;
+    upstream->buffering = 0; /* needs neither further buffers nor a file */
+    check->body_timer.handler = handle_body_timeout;
+    check->body_timer.data = check;
+    check->body_timer.log = r->connection->log;
+    ngx_add_timer(&check->body_timer, BODY_WAIT_MS);
+}
+
+void ngx_http_hivemind_discard_login_body(ngx_http_request_t *r, ngx_chain_t *body)
+{
+    for (; body; body = body->next) {
+        body->buf->pos = body->buf->last;
+        body->buf->file_pos = body->buf->file_last;
+    }
+    const struct check *check = r->post_subrequest->data;
+    if (check->body_timer.timer_set && check->upstream->state->response_length > BODY_BYTES_MAX) {
+        abandon_body(check->upstream);
+    }
 }
 
 /* ---- the verdict ---- */
