@@ -51,8 +51,7 @@ static bool copy_harmless_headers(const ngx_list_part_t *part, ngx_list_t *out)
     return true;
 }
 
-/* Returns the first header with this name and a value, or NULL. */
-static const ngx_table_elt_t *find_header(const ngx_list_t *list, const char *name)
+const ngx_table_elt_t *ngx_http_hivemind_find_header(const ngx_list_t *list, const char *name)
 {
     for (const ngx_list_part_t *part = &list->part; part; part = part->next) {
         HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
@@ -79,7 +78,7 @@ static bool copy_identity(const ngx_list_t *answer, ngx_list_t *out)
     HM_EACH(fields, HM_COUNT(fields), field) {
         const ngx_table_elt_t *source = NULL;
         for (size_t i = 0; !source && i < HM_COUNT(field->names); i++) {
-            source = find_header(answer, field->names[i]);
+            source = ngx_http_hivemind_find_header(answer, field->names[i]);
         }
         if (!source) {
             continue;

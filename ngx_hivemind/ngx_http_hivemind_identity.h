@@ -27,4 +27,7 @@ static inline bool ngx_http_hivemind_header_is(const ngx_table_elt_t *header, co
            ngx_strncasecmp(header->key.data, (u_char *)name, header->key.len) == 0;
 }
 
+/* Returns the first header with this name and a value, or NULL. */
+const ngx_table_elt_t *ngx_http_hivemind_find_header(const ngx_list_t *list, const char *name);
+
 #pragma GCC visibility pop

@@ -219,11 +219,47 @@ void ngx_http_hivemind_discard_login_body(ngx_http_request_t *r, ngx_chain_t *bo
 
 /* ---- the verdict ---- */
 
-/* Passes all headers with this name from the login service to the client. Returns their number, or
- * NGX_ERROR. */
-static ngx_int_t pass_headers(ngx_http_request_t *r, const struct check *check, const char *name)
+enum verdict { VERDICT_NONE, VERDICT_ADMIT, VERDICT_DENY, VERDICT_CHALLENGE, VERDICT_REDIRECT };
+
+/* Returns 0 without a complete answer. The status of the subrequest may come from nginx, which even
+ * turns a response without a status line into 200. `status_n` is set before the headers are known
+ * to be complete. */
+static ngx_uint_t read_status(const ngx_http_upstream_t *upstream)
 {
-    ngx_int_t count = 0;
+    return upstream && upstream->header_sent ? upstream->headers_in.status_n : 0;
+}
+
+/* `upstream` may be NULL. A permanent redirect is no verdict: it says that the path of the check
+ * has moved, and would send every user into a loop. */
+static enum verdict read_verdict(const ngx_http_upstream_t *upstream)
+{
+    ngx_uint_t status = read_status(upstream);
+    switch (status) {
+    case NGX_HTTP_UNAUTHORIZED:
+        return VERDICT_CHALLENGE;
+    case NGX_HTTP_FORBIDDEN:
+        return VERDICT_DENY;
+    case NGX_HTTP_MOVED_TEMPORARILY:
+    case NGX_HTTP_SEE_OTHER:
+    case NGX_HTTP_TEMPORARY_REDIRECT:
+        return ngx_http_hivemind_find_header(&upstream->headers_in.headers, "Location")
+                   ? VERDICT_REDIRECT
+                   : VERDICT_NONE;
+    default:
+        return status >= NGX_HTTP_OK && status < NGX_HTTP_SPECIAL_RESPONSE ? VERDICT_ADMIT
+                                                                           : VERDICT_NONE;
+    }
+}
+
+bool ngx_http_hivemind_has_verdict(const ngx_http_upstream_t *upstream)
+{
+    return read_verdict(upstream) != VERDICT_NONE;
+}
+
+/* Passes all headers with this name from the login service to the client. Returns false if memory
+ * is exhausted. */
+static bool pass_headers(ngx_http_request_t *r, const struct check *check, const char *name)
+{
     const ngx_list_part_t *part = &check->upstream->headers_in.headers.part;
     for (; part; part = part->next) {
         HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
@@ -232,13 +268,12 @@ static ngx_int_t pass_headers(ngx_http_request_t *r, const struct check *check, 
             }
             ngx_table_elt_t *copy = ngx_http_hivemind_add_header(r, name, "");
             if (copy == NULL) {
-                return NGX_ERROR;
+                return false;
             }
             copy->value = header->value;
-            count++;
         }
     }
-    return count;
+    return true;
 }
 
 /* oauth2-proxy rejects a URL outside its --whitelist-domain, so a page of the same site gets only
@@ -272,34 +307,30 @@ static ngx_int_t ask_for_credentials(ngx_http_request_t *r, const struct check *
         ngx_http_hivemind_has_header(r, "accept", "text/html")) {
         return redirect_to_sign_in(r, check->login.sign_in);
     }
-    return pass_headers(r, check, "WWW-Authenticate") == NGX_ERROR ? NGX_HTTP_INTERNAL_SERVER_ERROR
-                                                                   : status;
+    return pass_headers(r, check, "WWW-Authenticate") ? status : NGX_HTTP_INTERNAL_SERVER_ERROR;
 }
 
-/* Returns NGX_OK, or the status for the client. */
-static ngx_int_t apply_answer(ngx_http_request_t *r, const struct check *check)
+static ngx_int_t admit_client(ngx_http_request_t *r, const struct check *check)
 {
-    /* The status of the subrequest may come from nginx, which even turns a response without a
-     * status line into 200. `status_n` is set before the headers are known to be complete. */
-    const ngx_http_upstream_t *upstream = check->upstream;
-    ngx_uint_t status = upstream && upstream->header_sent ? upstream->headers_in.status_n : 0;
-    if (status >= NGX_HTTP_OK && status < NGX_HTTP_SPECIAL_RESPONSE) {
-        bool is_applied = ngx_http_hivemind_set_identity(r, &upstream->headers_in.headers) &&
-                          pass_headers(r, check, "Set-Cookie") != NGX_ERROR;
-        return is_applied ? NGX_OK : NGX_HTTP_INTERNAL_SERVER_ERROR;
+    bool is_applied = ngx_http_hivemind_set_identity(r, &check->upstream->headers_in.headers) &&
+                      pass_headers(r, check, "Set-Cookie");
+    return is_applied ? NGX_OK : NGX_HTTP_INTERNAL_SERVER_ERROR;
+}
+
+static ngx_int_t pass_redirect(ngx_http_request_t *r, const struct check *check)
+{
+    if (!pass_headers(r, check, "Location") || !pass_headers(r, check, "Set-Cookie")) {
+        return NGX_HTTP_INTERNAL_SERVER_ERROR;
     }
-    if (status == NGX_HTTP_FORBIDDEN) {
-        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_DENIED);
-    }
-    if (status == NGX_HTTP_UNAUTHORIZED) {
-        return ask_for_credentials(r, check);
-    }
-    if ((status == NGX_HTTP_MOVED_TEMPORARILY || status == NGX_HTTP_SEE_OTHER) &&
-        pass_headers(r, check, "Location") > 0 &&
-        pass_headers(r, check, "Set-Cookie") != NGX_ERROR) {
-        (void)ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_REQUIRED);
-        return status;
-    }
+    (void)ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_REQUIRED);
+    /* After status 307, a browser would send the body of a POST request to the sign-in page. */
+    return read_status(check->upstream) == NGX_HTTP_SEE_OTHER ? NGX_HTTP_SEE_OTHER
+                                                              : NGX_HTTP_MOVED_TEMPORARILY;
+}
+
+static ngx_int_t report_failure(ngx_http_request_t *r, const struct check *check)
+{
+    ngx_uint_t status = read_status(check->upstream);
     if (status) {
         ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
                       "hivemind: the login service \"%s\" has answered %*s with the unexpected "
@@ -312,6 +343,24 @@ static ngx_int_t apply_answer(ngx_http_request_t *r, const struct check *check)
                       check->login.service.text);
     }
     return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_FAILED);
+}
+
+/* Returns NGX_OK, or the status for the client. */
+static ngx_int_t apply_answer(ngx_http_request_t *r, const struct check *check)
+{
+    switch (read_verdict(check->upstream)) {
+    case VERDICT_ADMIT:
+        return admit_client(r, check);
+    case VERDICT_DENY:
+        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_DENIED);
+    case VERDICT_CHALLENGE:
+        return ask_for_credentials(r, check);
+    case VERDICT_REDIRECT:
+        return pass_redirect(r, check);
+    case VERDICT_NONE:
+        break;
+    }
+    return report_failure(r, check);
 }
 
 /* ---- requests ---- */

@@ -26,6 +26,10 @@ ngx_int_t ngx_http_hivemind_require_login(ngx_http_request_t *r, const struct hm
 bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struct hm_site *site,
                                         struct ngx_http_hivemind_logins logins);
 
+/* Returns true if the upstream of a check has received an answer that admits, refuses or redirects
+ * the client. After any other answer, the client gets status 502. */
+bool ngx_http_hivemind_has_verdict(const ngx_http_upstream_t *upstream);
+
 /* The completion handler of a check. */
 ngx_int_t ngx_http_hivemind_end_login_check(ngx_http_request_t *r, void *data, ngx_int_t result);
 

@@ -39,8 +39,10 @@ struct ngx_http_hivemind_outcome {
     bool is_preview;       /* a variable has selected a tag */
     bool was_connected;    /* the last attempt has established its connection */
     bool was_tried;        /* an attempt to reach an instance has ended */
-    bool has_error_status; /* the last attempt returned a 5xx status */
+    bool has_error_status; /* the last attempt returned a 5xx status, or no verdict */
     bool has_hidden_error; /* the last attempt failed although no HTTP status shows that */
+    /* Only for the check of a login: decides whether an answer is an error. */
+    bool (*has_verdict)(const ngx_http_upstream_t *upstream);
     /* The handler of the proxying module, which this module wraps. */
     void (*finalize_request)(ngx_http_request_t *r, ngx_int_t result);
     ngx_msec_t started_at;
@@ -56,7 +58,7 @@ bool ngx_http_hivemind_begin_outcome(ngx_http_request_t *r,
 /* Records the end of an attempt. `has_failed` is true if nginx discards the attempt as a failure.
  */
 void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,
-                                      const ngx_http_upstream_state_t *state, bool has_failed);
+                                      const ngx_http_upstream_t *upstream, bool has_failed);
 /* Counts an attempt for its endpoint. Call before ngx_hivemind_end_try. */
 void ngx_http_hivemind_count_attempt(struct ngx_http_hivemind_outcome *outcome,
                                      const ngx_http_upstream_t *upstream, enum hm_try_outcome end);

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import http.server
+import re
 import subprocess
 import threading
 
@@ -106,3 +107,35 @@ def test_the_body_of_an_answer_costs_no_connection_and_reaches_no_client():
         until("nginx has closed the connections", lambda: set(LoginService.ports) <= LoginService.closed_ports)
         assert proxy.get(WIKI, Cookie="stalled") == "200 wiki /"  # outlasts the timer of the abandoned request
         assert "[alert]" not in (proxy.dir / "log").read_text()
+
+
+def count_checks(proxy):
+    """Returns the requests and the errors of the login service."""
+    metrics = proxy.get("hivemind.localhost", Accept="text/plain")
+    return [int(re.search(rf'^hivemind_nginx_service_{name}_total{{service="sso"}} (\d+)', metrics, re.M)[1]) for name in ("requests", "errors")]
+
+
+def test_exactly_the_answers_that_give_502_count_as_errors():
+    def answer(status, location="Location: https://id.example/\r\n"):
+        return with_body(f"HTTP/1.1 {status} Text\r\n{location}Set-Cookie: state=1\r\n".encode())
+
+    cases = [(answer(200), "200 wiki /"), (answer(299), "200 wiki /"), (close_after(answer(200)[:-1]), "200 wiki /"), (answer(401), "401"),
+             (answer(403), "403"), (answer(302), "302 https://id.example/"), (answer(303), "303 https://id.example/"),
+             (answer(307), "302 https://id.example/"), *((answer(status), "502") for status in (300, 301, 308, 400, 404, 429, 500)),
+             *((answer(status, location), "502") for status in (302, 303, 307) for location in ("", "Location:\r\n")),
+             (close_after(b"no status line\n"), "502"), (close_after(b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n\r\n"), "502")]
+    with Sites() as sites:
+        proxy = start_wiki(sites, {"silent": b"", **{str(number): answer for number, (answer, _) in enumerate(cases)}})
+        errors = 0
+        for number, (_, expected) in enumerate(cases):
+            assert proxy.get(WIKI, Cookie=str(number)) == expected, cases[number]
+            assert proxy.headers["Set-Cookie"] == ("state=1" if expected < "400" else None), cases[number]
+            errors += expected == "502"
+            assert count_checks(proxy) == [number + 1, errors], cases[number]
+
+        LoginService.ports.clear()
+        with proxy.send(f"GET / HTTP/1.1\r\nHost: {WIKI}\r\nCookie: silent\r\n\r\n", source="127.0.0.1"):
+            until("the login service has the check", lambda: LoginService.ports)
+        until("nginx has ended the check", lambda: LoginService.ports[0] in LoginService.closed_ports)
+        assert count_checks(proxy)[1] == errors, "a client that leaves is no error"
+        assert proxy.get(WIKI, Cookie=str(len(cases) - 1), Upgrade="websocket", Connection="upgrade") == "502"
