@@ -8,50 +8,81 @@
 
 #include "ngx_hivemind/https/certificate.h"
 
-/* This worker's cache of parsed certificates, by site hash. Parsing takes a third as long as a
- * handshake. */
-static struct cached_certificate {
-    /* Generation of the table when the entry was loaded; 0: the entry is empty. */
-    uint64_t generation;
-    hm_ms until; /* Unix time at which the choice must be reevaluated */
-    struct hm_route_key site;
-    struct hm_certificate certificate; /* all zero: the cluster has none for this site */
-} loaded[256];
+/* More than a cluster can have, so only replaced and removed certificates are evicted. */
+#define CACHED_CERTIFICATES_MAX 1024u
+
+/* This worker's parsed certificates. Parsing takes longer than a handshake. The key is the text,
+ * because a wildcard certificate serves any number of names. */
+static struct {
+    struct cached_certificate {
+        uint64_t hash;
+        uint64_t last_use;                 /* a value of `use_count` */
+        struct hm_buf text;                /* includes the private key */
+        struct hm_certificate certificate; /* all zero: the text is invalid */
+    } entries[CACHED_CERTIFICATES_MAX];
+    size_t count;
+    uint64_t use_count;
+} cache;
 
 /* The fallback certificate, for clients without SNI and sites without a certificate. The master
  * creates it, so all workers share it. */
 static struct hm_certificate fallback;
 
+/* Returns an empty entry. If the cache is full, evicts the least recently used certificate. */
+static struct cached_certificate *allocate_entry(void)
+{
+    if (cache.count < CACHED_CERTIFICATES_MAX) {
+        return &cache.entries[cache.count++];
+    }
+    struct cached_certificate *oldest = cache.entries;
+    HM_EACH(cache.entries, cache.count, entry) {
+        if (entry->last_use < oldest->last_use) {
+            oldest = entry;
+        }
+    }
+    hm_certificate_wipe(&oldest->text);
+    hm_certificate_fini(&oldest->certificate);
+    *oldest = (struct cached_certificate){0};
+    return oldest;
+}
+
+/* Returns NULL if the text is invalid. The result is valid until the next call. */
+static const struct hm_certificate *parse_certificate(struct hm_bytes text, struct hm_bytes name,
+                                                      ngx_log_t *log)
+{
+    uint64_t hash = hm_hash(0, text);
+    struct cached_certificate *found =
+        HM_FIND(cache.entries, cache.count, entry,
+                entry->hash == hash && hm_bytes_equal(hm_buf_view(&entry->text), text));
+    if (!found) {
+        HM_LOCAL(hm_buf, why);
+        found = allocate_entry();
+        found->hash = hash;
+        hm_buf_set(&found->text, text);
+        if (hm_certificate_read(text, &found->certificate, &why) != HM_OK) {
+            ngx_log_error(NGX_LOG_ERR, log, 0,
+                          "hivemind: cannot load the certificate for \"%*s\": %*s", name.size,
+                          name.data, why.size, why.data);
+        }
+    }
+    found->last_use = ++cache.use_count;
+    return found->certificate.leaf ? &found->certificate : NULL;
+}
+
 static const struct hm_certificate *find_certificate(const char *name, ngx_log_t *log)
 {
-    struct hm_route_key site;
+    HM_LOCAL_KEY(text);
     struct hm_bytes requested = hm_bytes_of_text(name ? name : "");
     /* Strip a final dot, as nginx does with the host name. */
     if (requested.size && name[requested.size - 1] == '.') {
         requested.size--;
     }
-    if (requested.size == 0 || !hm_route_key_set(&site, HM_ROUTE_CERTIFICATE, requested)) {
+    if (requested.size == 0 ||
+        hm_certificate_choose(&ngx_hivemind_certificates, requested, &text) == 0) {
         return &fallback;
     }
-    uint64_t generation = hm_table_details(&ngx_hivemind_certificates).generation + 1;
-    struct cached_certificate *slot = &loaded[site.hash % HM_COUNT(loaded)];
-    hm_ms now = hm_wall_ms();
-    if (slot->generation != generation || now >= slot->until || slot->site.size != site.size ||
-        ngx_memcmp(slot->site.name, site.name, site.size) != 0) {
-        HM_LOCAL_KEY(text);
-        HM_LOCAL(hm_buf, why);
-        hm_certificate_fini(&slot->certificate);
-        slot->generation = generation;
-        slot->site = site;
-        hm_ms until = hm_certificate_choose(&ngx_hivemind_certificates, requested, &text);
-        slot->until = until > now ? until : HM_NEVER;
-        if (until && hm_certificate_read(hm_buf_view(&text), &slot->certificate, &why) != HM_OK) {
-            ngx_log_error(NGX_LOG_ERR, log, 0,
-                          "hivemind: cannot load the certificate for \"%s\": %*s", name, why.size,
-                          why.data);
-        }
-    }
-    return slot->certificate.leaf ? &slot->certificate : &fallback;
+    const struct hm_certificate *parsed = parse_certificate(hm_buf_view(&text), requested, log);
+    return parsed ? parsed : &fallback;
 }
 
 /* Replaces nginx's certificate callback, which would parse a certificate in every handshake, and

@@ -142,9 +142,12 @@ static ngx_int_t choose_by_host(ngx_http_request_t *r)
         return NGX_DECLINED;
     }
     const ngx_http_core_srv_conf_t *now = ngx_http_get_module_srv_conf(r, ngx_http_core_module);
-    const ngx_http_core_srv_conf_t *server =
-        now == hc->addr_conf->default_server ? server_of_site(hc, r->headers_in.server) : NULL;
-    if (server == NULL || server == now) {
+    /* The sites server would only match its regular expressions a second time. */
+    if (now != hc->addr_conf->default_server || now == find_server(hc, sites_name)) {
+        return NGX_DECLINED;
+    }
+    const ngx_http_core_srv_conf_t *server = server_of_site(hc, r->headers_in.server);
+    if (server == NULL) {
         return NGX_DECLINED;
     }
 #if (NGX_HTTP_SSL)

@@ -1,0 +1,61 @@
+"""How the generated server uses the certificates of the cluster."""
+
+import pathlib
+import socket
+import ssl
+import statistics
+
+import pytest
+
+from cluster import DEADLINE_S, hivemind, until
+from nginx_https import Authority
+from site_cluster import Sites
+
+pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module"),
+              pytest.mark.namespaces("net")]
+
+
+def add_certificate(proxy, path):
+    until("nginx accepts the certificate", lambda: hivemind("https", "add", path, "--socket", proxy.dir / "socket").returncode == 0)
+
+
+def shake_hands(proxy, context, name):
+    """Returns the certificate in PEM format, after nginx has answered a request."""
+    with context.wrap_socket(socket.create_connection(("127.0.0.1", proxy.values["tls"]), DEADLINE_S), server_hostname=name) as connection:
+        certificate = ssl.DER_cert_to_PEM_cert(connection.getpeercert(True))
+        connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
+        connection.recv(100)
+        return certificate
+
+
+def test_a_worker_parses_a_certificate_once_for_all_its_names():
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    with Sites() as sites:
+        proxy, authority = sites.proxies[0], Authority(sites.cluster.dir / "authority")
+
+        def add_and_wait(path, name):
+            add_certificate(proxy, path)
+            until(f"{name} has {path.name}", lambda: shake_hands(proxy, context, name) in path.read_text())
+
+        def measure_cpu_ns(names):
+            children = pathlib.Path(f"/proc/{proxy.process.pid}/task/{proxy.process.pid}/children").read_text().split()
+            [stats] = [pathlib.Path(f"/proc/{pid}/schedstat") for pid in children if "worker" in pathlib.Path(f"/proc/{pid}/cmdline").read_text()]
+            before = int(stats.read_text().split()[0])
+            assert all(shake_hands(proxy, context, name) in wildcard.read_text() for name in names)
+            return int(stats.read_text().split()[0]) - before
+
+        # The long chain makes parsing cost several handshakes, so that a loaded machine cannot blur the difference.
+        wildcard = authority.make("wildcard", "*.corp.internal")
+        wildcard.write_text(wildcard.read_text() + (authority.dir / "root.pem").read_text() * 12)
+        add_and_wait(wildcard, "a.corp.internal")
+        ratios = [measure_cpu_ns(f"site-{turn}-{number}.corp.internal" for number in range(10)) / measure_cpu_ns(["a.corp.internal"] * 10)
+                  for turn in range(9)]
+        assert statistics.median(ratios) < 1.7, ratios
+
+        own = authority.make("own", "a.corp.internal")
+        add_and_wait(own, "a.corp.internal")
+        add_and_wait(authority.make("renewed", "*.corp.internal"), "b.corp.internal")
+        assert shake_hands(proxy, context, "A.corp.internal") in own.read_text()
+        assert hivemind("https", "remove", "*.corp.internal", "--socket", proxy.dir / "socket").returncode == 0
+        until("the name has the fallback", lambda: shake_hands(proxy, context, "b.corp.internal") == shake_hands(proxy, context, None))
