@@ -119,3 +119,15 @@ ngx_int_t ngx_http_hivemind_follow_certificates(ngx_conf_t *cf,
 }
 
 #endif
+
+bool ngx_http_hivemind_serves_certificate(ngx_str_t name)
+{
+#if (NGX_HTTP_SSL)
+    HM_LOCAL_KEY(text);
+    const struct hm_bytes site = {name.data, name.len};
+    return ngx_hivemind_conf_of((ngx_cycle_t *)ngx_cycle)->has_certificates &&
+           hm_certificate_choose(&ngx_hivemind_certificates, site, &text) > hm_wall_ms();
+#else
+    return false;
+#endif
+}

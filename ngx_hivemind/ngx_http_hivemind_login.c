@@ -2,9 +2,11 @@
 
 #include "modules/lib/nginx_protocol/local_config.h"
 #include "ngx_hivemind/ngx_http_hivemind_cache.h"
+#include "ngx_hivemind/ngx_http_hivemind_certificates.h"
 #include "ngx_hivemind/ngx_http_hivemind_identity.h"
 #include "ngx_hivemind/ngx_http_hivemind_outcome.h"
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
+#include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 #include "ngx_hivemind/ngx_http_hivemind_site_options.h"
 
 /* nginx's default limit for a request line is 8k, and the identity provider adds parameters. */
@@ -363,6 +365,46 @@ static ngx_int_t apply_answer(ngx_http_request_t *r, const struct check *check)
     return report_failure(r, check);
 }
 
+/* ---- the redirect to HTTPS ---- */
+
+/* Returns true if a browser without credentials opens a page. Reads the request line, because
+ * `error_page` and X-Accel-Redirect change the method to GET. */
+static bool is_page_request(ngx_http_request_t *r)
+{
+    const struct hm_bytes line = {r->request_line.data, r->request_line.len};
+    return hm_bytes_has_prefix(line, hm_bytes_of_text("GET ")) && !r->headers_in.authorization &&
+           ngx_http_hivemind_has_header(r, "accept", "text/html");
+}
+
+/* Returns true if the client's URL evidently begins with "http://" and has no port. Browsers send
+ * Sec-Fetch-Mode only over HTTPS, so that header reveals a proxy that ends TLS without saying so.
+ * For another HTTP port, the HTTPS port is unknown. */
+static bool uses_default_http_port(ngx_http_request_t *r)
+{
+    const ngx_table_elt_t *host = r->headers_in.host;
+    return !ngx_http_hivemind_is_https(r) && host &&
+           !memchr(host->value.data, ':', host->value.len) &&
+           !ngx_http_hivemind_find_header(&r->headers_in.headers, "Sec-Fetch-Mode");
+}
+
+/* Over HTTP, a browser neither stores nor sends the Secure cookies of a sign-in. */
+static bool needs_https(ngx_http_request_t *r)
+{
+    return is_page_request(r) && uses_default_http_port(r) &&
+           ngx_http_hivemind_serves_certificate(r->headers_in.server);
+}
+
+static ngx_int_t redirect_to_https(ngx_http_request_t *r)
+{
+    HM_LOCAL(hm_buf, url);
+    hm_buf_append_text(&url, "https://");
+    hm_buf_append(&url, r->headers_in.server.data, r->headers_in.server.len);
+    hm_buf_append(&url, r->unparsed_uri.data, r->unparsed_uri.len);
+    (void)ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_REQUIRED);
+    return ngx_http_hivemind_redirect(r, NGX_HTTP_TEMPORARY_REDIRECT, hm_buf_view(&url),
+                                      "no-store");
+}
+
 /* ---- requests ---- */
 
 bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struct hm_site *site,
@@ -398,6 +440,9 @@ ngx_int_t ngx_http_hivemind_require_login(ngx_http_request_t *r, const struct hm
     const struct hm_site_login *login = find_open_login(check, site, logins);
     if (!login) {
         return NGX_OK;
+    }
+    if (!check && needs_https(r)) {
+        return redirect_to_https(r);
     }
     ngx_http_hivemind_bypass_cache(r);
     /* `error_page` repeats the phase, but gives a refused client no second check. */

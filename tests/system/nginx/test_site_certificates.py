@@ -9,7 +9,9 @@ import pytest
 
 from cluster import DEADLINE_S, hivemind, until
 from nginx_https import Authority
-from site_cluster import Sites
+from site_cluster import Application, Sites, start_application
+from site_file import apply, route, site
+from site_proxy import announce
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module"),
               pytest.mark.namespaces("net")]
@@ -59,3 +61,38 @@ def test_a_worker_parses_a_certificate_once_for_all_its_names():
         assert shake_hands(proxy, context, "A.corp.internal") in own.read_text()
         assert hivemind("https", "remove", "*.corp.internal", "--socket", proxy.dir / "socket").returncode == 0
         until("the name has the fallback", lambda: shake_hands(proxy, context, "b.corp.internal") == shake_hands(proxy, context, None))
+
+
+class Download(Application):
+    """Answers a POST request with X-Accel-Redirect to a page behind the login."""
+
+    def do_POST(self):
+        self.wfile.write(b"HTTP/1.1 200 OK\r\nX-Accel-Redirect: /file\r\nContent-Length: 0\r\n\r\n")
+
+
+def test_only_a_browser_over_http_is_sent_to_https_before_its_login():
+    wiki, blog, login = "wiki.corp.internal", "blog.corp.internal", {"service": "sso", "path": "/check"}
+    browser = {"Accept": "text/html,*/*", "Cookie": "user=alice"}
+    with Sites() as sites:
+        proxy, authority = sites.proxies[0], Authority(sites.cluster.dir / "authority")
+        for service in "wiki", "blog", "sso":
+            announce(sites.hosts[0], service, start_application(service, handler=Download))
+        apply(sites.control, site(wiki, "wiki", route("/hooks", login="none"), login=login), site(blog, "blog", login=login))
+        add_certificate(proxy, authority.make("wiki", wiki))
+        sites.expect(f"307 https://{wiki}/a%2Fb?c=d", wiki, "/a%2Fb?c=d", **browser)
+        assert proxy.headers["Cache-Control"] == "no-store"
+
+        for host, path, headers in ((blog, "/", {}), (wiki, "/hooks", {}), (f"{wiki}:8080", "/", {}), (wiki, "/", {"Accept": "*/*"}),
+                                    (wiki, "/", {"Authorization": "Bearer a"}), (wiki, "/", {"Sec-Fetch-Mode": "navigate"}),
+                                    (wiki, "/", {"X-Forwarded-Proto": "https"}), (wiki, "/", {"Forwarded": "proto=https"})):
+            assert proxy.get(host, path, **browser | headers).startswith("200"), (host, path, headers)
+        options = ["-H", f"Host: {wiki}", "-H", "Accept: text/html"]
+        assert proxy.curl(*options, f"https://127.0.0.1:{proxy.values['tls']}/") == "401"
+        for path in "/", "/hooks":  # after status 307, the client would repeat the POST request
+            assert proxy.curl(*options, "-d", "", f"http://127.0.0.1:{proxy.values['http']}{path}") == "401", path
+
+        config = (proxy.dir / "conf.d/hivemind.conf").read_text()
+        proxy.reload_with({"hivemind.d/errors.conf": "error_page 307 = @backend; location @backend { proxy_pass http://hivemind_sites; }"})
+        assert proxy.get(wiki, Accept="text/html") == f"307 https://{wiki}/"
+        proxy.reload_with({"conf.d/hivemind.conf": "".join(line for line in config.splitlines(True) if " ssl" not in line)})
+        assert proxy.get(wiki, **browser) == "200 wiki /"
