@@ -168,6 +168,37 @@ static bool must_inherit_buffers(const struct hm_nginx_install *nginx)
             hm_nginx_find_directive(http, "proxy_temp_file_write_size"));
 }
 
+/* Ignores the files that the server includes, which belong to the operator. */
+static bool removes_forwarded_header(const struct hm_nginx_directive *server)
+{
+    EACH_DIRECTIVE(server->children, directive) {
+        const char *const *words = directive->words;
+        bool sets_header = directive->word_count == 3 && strcmp(words[0], "proxy_set_header") == 0;
+        if (sets_header && strcmp(words[1], "Forwarded") == 0 && words[2][0] == '\0' &&
+            strcmp(directive->file, server->file) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A client can forge these headers, but a proxy in front of an existing nginx may set them, so a
+ * regeneration keeps the choice of the existing file. nginx omits an empty header, so the operator
+ * can set the same header in an included file without causing a duplicate. */
+static void write_header_removal(const struct hm_nginx_install *nginx, struct hm_buf *out)
+{
+    HM_LOCAL(hm_nginx_config, existing);
+    hm_nginx_config_read(nginx->files.sites, &existing);
+    const struct hm_nginx_directive *server = hm_nginx_find_directive(existing.first, "server");
+    if (server && !removes_forwarded_header(server)) {
+        return;
+    }
+    hm_buf_append_text(
+        out, "    proxy_set_header Forwarded \"\";  # a client could forge these three headers\n"
+             "    proxy_set_header X-Forwarded-Host \"\";\n"
+             "    proxy_set_header X-Real-IP \"\";\n");
+}
+
 /* The module replaces the path and the service of these requests. The block uses nothing that
  * release 1.3 lacks, so the configuration stays valid after a rollback. */
 static void write_login_location(struct hm_buf *out)
@@ -215,18 +246,20 @@ static void write_proxy_directives(const struct hm_setup_plan *plan, struct hm_b
             "    proxy_buffer_size 16k;  # single sign-on headers can exceed the default of 4k\n"
             "    proxy_buffers 8 16k;\n");
     }
+    hm_buf_append_text(
+        out, "    request_pool_size 12k;  # a typical request fits into one memory block\n"
+             "    proxy_connect_timeout 3s;  # fail over quickly from an unreachable machine\n"
+             "    proxy_http_version 1.1;\n"
+             "    proxy_cache_key $hivemind_scheme://$host$request_uri;  # used only if you enable "
+             "proxy_cache\n"
+             "    proxy_set_header Host $host;\n"
+             "    proxy_set_header Upgrade $hivemind_upgrade;\n"
+             "    proxy_set_header Connection $hivemind_connection;\n"
+             "    proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n"
+             "    proxy_set_header X-Forwarded-Proto $hivemind_scheme;\n");
+    write_header_removal(&plan->nginx, out);
     hm_buf_printf(
         out,
-        "    request_pool_size 12k;  # a typical request fits into one memory block\n"
-        "    proxy_connect_timeout 3s;  # fail over quickly from an unreachable machine\n"
-        "    proxy_http_version 1.1;\n"
-        "    proxy_cache_key $hivemind_scheme://$host$request_uri;  # used only if you enable "
-        "proxy_cache\n"
-        "    proxy_set_header Host $host;\n"
-        "    proxy_set_header Upgrade $hivemind_upgrade;\n"
-        "    proxy_set_header Connection $hivemind_connection;\n"
-        "    proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n"
-        "    proxy_set_header X-Forwarded-Proto $hivemind_scheme;\n"
         "    proxy_ssl_server_name on;  # SNI for services with --backend-https\n"
         "    proxy_ssl_name $host;\n"
         "    if ($hivemind_acme_response) { return 200 $hivemind_acme_response; }  # ACME "
