@@ -11,7 +11,7 @@ nginx_http_names = ['https/certificate.c', 'ngx_hivemind_directives.c', 'ngx_hiv
   'ngx_http_hivemind_response_headers.c', 'ngx_http_hivemind_sites.c', 'ngx_http_hivemind_status.c', 'ngx_http_hivemind_sticky.c',
   'ngx_http_hivemind_connection_auth.c', 'ngx_http_hivemind_outcome.c', 'ngx_http_hivemind_retry.c',
   'ngx_http_hivemind_identity.c', 'ngx_http_hivemind_login.c', 'ngx_http_hivemind_site_options.c', 'ngx_http_hivemind_timeouts.c',
-  'ngx_http_hivemind_upstream.c', 'ngx_http_hivemind_variables.c']
+  'ngx_http_hivemind_location.c', 'ngx_http_hivemind_upstream.c', 'ngx_http_hivemind_variables.c']
 nginx_stream_names = ['ngx_hivemind_upstream.c', 'ngx_stream_hivemind_upstream.c']
 nginx_sources = files(nginx_http_names, 'ngx_modules.c')
 stream_sources = files(nginx_stream_names, 'ngx_stream_modules.c')

@@ -5,6 +5,8 @@
 #include <ngx_core.h>
 #include <ngx_http.h>
 
+#include <stdbool.h>
+
 extern ngx_module_t ngx_http_hivemind_module;
 
 struct ngx_http_hivemind_location {
@@ -14,12 +16,18 @@ struct ngx_http_hivemind_location {
     ngx_flag_t site_rules;
     /* Only for a server: one of its locations names an upstream with `hivemind`. */
     bool uses_cluster;
-    /* The configured `client_max_body_size`; see ngx_http_hivemind_save_body_limit. */
+    /* The configured `client_max_body_size`. nginx applies its limit before any handler of the
+     * location runs, but a site can have a higher limit. If the location names an upstream with
+     * `vhost=`, the module therefore removes nginx's limit, and enforces this value itself. */
     off_t body_bytes_max;
     /* This worker's copy of the location's proxy settings, for backends with TLS; NULL until a
      * request needs the copy. */
     ngx_http_upstream_conf_t *tls_settings;
 };
+
+/* The handlers `create_loc_conf` and `merge_loc_conf` of the module. */
+void *ngx_http_hivemind_create_location(ngx_conf_t *cf);
+char *ngx_http_hivemind_merge_location(ngx_conf_t *cf, void *parent, void *child);
 
 static inline struct ngx_http_hivemind_location *
 ngx_http_hivemind_get_server_settings(const ngx_http_core_srv_conf_t *server)

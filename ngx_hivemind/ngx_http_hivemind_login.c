@@ -113,7 +113,7 @@ static ngx_int_t begin_check(ngx_http_request_t *r, const struct hm_site *site,
         return check->status;
     }
     subrequest->request_body = no_body;
-    subrequest->header_only = 1; /* see ngx_http_hivemind_begin_login_body */
+    subrequest->header_only = 1; /* begin_body may revoke this */
     subrequest->error_page = 1;  /* disables `error_page` */
     check->stage = STAGE_RUNNING;
     return NGX_AGAIN;
@@ -191,7 +191,7 @@ static bool has_body_to_discard(const ngx_http_upstream_headers_in_t *answer)
     return !answer->connection_close && (answer->chunked || has_small_body);
 }
 
-void ngx_http_hivemind_begin_login_body(ngx_http_request_t *r)
+static void begin_body(ngx_http_request_t *r)
 {
     struct check *check = r->post_subrequest->data;
     ngx_http_upstream_t *upstream = check->upstream;
@@ -207,7 +207,7 @@ void ngx_http_hivemind_begin_login_body(ngx_http_request_t *r)
     ngx_add_timer(&check->body_timer, BODY_WAIT_MS);
 }
 
-void ngx_http_hivemind_discard_login_body(ngx_http_request_t *r, ngx_chain_t *body)
+static void discard_body(ngx_http_request_t *r, ngx_chain_t *body)
 {
     for (; body; body = body->next) {
         body->buf->pos = body->buf->last;
@@ -217,6 +217,36 @@ void ngx_http_hivemind_discard_login_body(ngx_http_request_t *r, ngx_chain_t *bo
     if (check->body_timer.timer_set && check->upstream->state->response_length > BODY_BYTES_MAX) {
         abandon_body(check->upstream);
     }
+}
+
+static ngx_http_output_header_filter_pt next_header_filter;
+static ngx_http_output_body_filter_pt next_body_filter;
+
+static ngx_int_t filter_headers(ngx_http_request_t *r)
+{
+    ngx_int_t result = next_header_filter(r);
+    if (result == NGX_OK && ngx_http_hivemind_is_login_check(r)) {
+        begin_body(r);
+    }
+    return result;
+}
+
+/* Never fails for a check, because nginx would then close the client's connection. */
+static ngx_int_t filter_body(ngx_http_request_t *r, ngx_chain_t *body)
+{
+    if (!ngx_http_hivemind_is_login_check(r)) {
+        return next_body_filter(r, body);
+    }
+    discard_body(r, body);
+    return NGX_OK;
+}
+
+void ngx_http_hivemind_add_login_filters(void)
+{
+    next_header_filter = ngx_http_top_header_filter;
+    ngx_http_top_header_filter = filter_headers;
+    next_body_filter = ngx_http_top_body_filter;
+    ngx_http_top_body_filter = filter_body;
 }
 
 /* ---- the verdict ---- */

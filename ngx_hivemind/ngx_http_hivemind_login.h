@@ -44,11 +44,9 @@ ngx_int_t ngx_http_hivemind_prepare_login_check(ngx_http_request_t *r);
 /* Call when a check enters an upstream of the cluster, and before `target` is used. Directs
  * `target` to the login service. Only the response of this upstream can admit the client. */
 void ngx_http_hivemind_route_login_check(ngx_http_request_t *r, struct hm_balance_target *target);
-/* Call for a check after the header filters. nginx reuses a connection only after it has read the
- * whole answer, so the function makes nginx read the body, within limits of size and time. The body
- * does not affect the verdict, even if the body is incomplete or invalid. */
-void ngx_http_hivemind_begin_login_body(ngx_http_request_t *r);
-/* Replaces the body filters for a check, so that no byte reaches the client. Consumes `body`. */
-void ngx_http_hivemind_discard_login_body(ngx_http_request_t *r, ngx_chain_t *body);
+/* Call after the configuration is parsed. nginx reuses a connection only after it has read the
+ * whole answer, so these filters read and discard the body of a check, within limits of size and
+ * time. The body does not affect the verdict, even if the body is incomplete or invalid. */
+void ngx_http_hivemind_add_login_filters(void);
 
 #pragma GCC visibility pop

@@ -24,17 +24,6 @@ static char *copy_text(ngx_pool_t *pool, struct hm_bytes text)
 
 /* ---- the size of the body ---- */
 
-void ngx_http_hivemind_save_body_limit(ngx_conf_t *cf, bool passes_to_site)
-{
-    ngx_http_core_loc_conf_t *core = ngx_http_conf_get_module_loc_conf(cf, ngx_http_core_module);
-    struct ngx_http_hivemind_location *location =
-        ngx_http_conf_get_module_loc_conf(cf, ngx_http_hivemind_module);
-    location->body_bytes_max = core->client_max_body_size;
-    if (passes_to_site) {
-        core->client_max_body_size = 0;
-    }
-}
-
 /* Returns true, and logs an error, if `size` bytes exceed the limit of the site or the location. */
 static bool exceeds_limit(const ngx_http_request_t *r, const struct hm_site *site, off_t size)
 {

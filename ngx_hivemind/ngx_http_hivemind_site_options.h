@@ -7,11 +7,6 @@
 
 #pragma GCC visibility push(hidden)
 
-/* Call for each block that nginx merges. nginx compares the length of a body with
- * `client_max_body_size` before any handler of the location runs. If the block passes its requests
- * to the upstream of a site, the function therefore removes that limit, and
- * the next two functions enforce it instead. */
-void ngx_http_hivemind_save_body_limit(ngx_conf_t *cf, bool passes_to_site);
 /* Applies the limit of `site`, which may be NULL, or else the limit of the location, to the
  * Content-Length of a main request. Returns NGX_OK or an HTTP status. */
 ngx_int_t ngx_http_hivemind_limit_body(ngx_http_request_t *r, const struct hm_site *site);
