@@ -40,6 +40,7 @@ nav:
           - Migrate from Consul: how-to/migrate-from-consul.md
       - Reverse proxy and HTTPS:
           - Set up nginx: how-to/nginx-module.md
+          - Move from Caddy or Traefik: how-to/migrate-from-caddy-or-traefik.md
           - Load balancing: how-to/load-balancing.md
           - Canary and blue-green deployments: how-to/canary-and-blue-green.md
           - Live traffic: how-to/live-traffic.md

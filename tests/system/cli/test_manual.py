@@ -140,6 +140,11 @@ def test_every_topic_prints_within_80_columns():
     assert read_help("log", "append").startswith("Usage: hivemind log append")
 
 
+def test_the_entry_pages_stay_short():
+    for page, words_max in ("README.md", 899), ("docs/how-to/migrate-from-caddy-or-traefik.md", 1200):
+        assert len((ROOT / page).read_text().split()) <= words_max, page
+
+
 def test_every_page_is_a_topic():
     for page in (ROOT / "docs").glob("*/*.md"):
         title = page.read_text().split("\n")[0].strip("# ").replace("`", "")

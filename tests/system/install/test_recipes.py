@@ -24,7 +24,7 @@ import offline_index
 from cluster import until
 from dnsquery import A, NOERROR, lookup
 from installed import install
-from machine_commands import is_healthy, votes
+from machine_commands import is_healthy, read, votes
 from machine_nginx import fetch_by
 from paths import ROOT
 from recipes import PODMAN, UNPACKED, WEB, Recipe, unpack
@@ -56,6 +56,7 @@ def fetch_packages(*packages):
 # Packages that single recipes need.
 NEEDED = {"test_quick_start_works_as_written": ("curl", "bind9-dnsutils"),
           "test_the_cluster_of_the_readme_works_as_written": ("curl",),
+          "test_caddy_and_traefik_guide_works_as_written": ("podman", "iptables", "docker-compose", "busybox-static", "curl", "openssl"),
           "test_https_guide_gives_every_nginx_the_certificate": ("certbot",),
           "test_certbot_uses_a_dns_provider": ("certbot", "python3-certbot-dns-cloudflare"),
           "test_the_alert_unit_resumes_after_restarts_and_reboots": ("curl", "sudo"),
@@ -85,8 +86,8 @@ def is_answered(host, name):
     return reply is not None and reply[0] == NOERROR and len(reply[1]) > 0
 
 
-def fetch(host, site):
-    connection = http.client.HTTPConnection(host.address, 80, timeout=15)
+def fetch(host, site, port=80):
+    connection = http.client.HTTPConnection(host.address, port, timeout=15)
     connection.request("GET", "/", headers={"Host": site})
     reply = connection.getresponse()
     return reply.status, reply.read().decode().strip()
@@ -248,6 +249,77 @@ def test_three_node_cluster_guide_works_as_written():
         one.run("hivemind allow m2 nginx")
         fresh.run("rm -rf /var/lib/nginx/hivemind/node && hivemind init --roles nginx")
         until("nginx is a member again", lambda: "m2-nginx" in members())
+
+
+def import_web_image(host, name, port):
+    """Creates an image whose web server returns the name of the image for / and for /admin/."""
+    for page in "index.html", "admin/index.html":
+        host.write(f"/root/{port}/www/{page}", name)
+    host.run(f"cp /bin/busybox /root/{port} && tar -C /root/{port} -c . | "
+             f"""podman import --change 'CMD ["/busybox", "httpd", "-f", "-p", "{port}", "-h", "/www"]' - {name}""")
+
+
+@pytest.mark.slow
+def test_caddy_and_traefik_guide_works_as_written():
+    with Recipe("migrate-from-caddy-or-traefik") as recipe, machine.Machine("m1", "10.9.0.1") as host:
+        def request(path, options="", site="example.com"):
+            """Returns the response with its headers."""
+            return host.run(f"curl -si {options} -H 'Host: {site}' 'http://localhost{path}'").stdout
+
+        def status_of(path, options=""):
+            return int(request(path, options).split()[1])
+
+        install(host, "nginx")
+        take_packages(host)
+        host.run(f"apt-get install -y {' '.join(NEEDED['test_caddy_and_traefik_guide_works_as_written'])}", timeout=600)
+        for name, text in PODMAN.items():
+            host.write(f"/etc/containers/{name}", text)
+        host.run("systemctl start podman.socket")
+        import_web_image(host, "shop:7", 80)
+        import_web_image(host, "api:3", 8000)
+        host.write("/srv/www/static/css/site.css", "body { color: black }\n" * 20)
+
+        recipe.run(host)
+        host.write("/root/corp/compose.yaml", recipe.next("yaml"))
+        host.run("cd /root/corp && DOCKER_HOST=unix:///run/podman/podman.sock docker-compose up -d", timeout=120)
+        host.write("/sites.yaml", recipe.next("yaml"))
+        apply_and_request = recipe.next("sh")  # follows the two recipes, as step 4 says
+        host.write("/etc/nginx/conf.d/files.conf", recipe.next("nginx"))
+        recipe.run(host)
+        host.run(f"set -e\n{recipe.next('sh')}", text="long secret\nlong secret\n")
+        host.write("/etc/nginx/conf.d/password.conf", recipe.next("nginx"))
+        recipe.run(host)
+        until("all services are served", lambda: {one["service"] for one in read(host, "services") if one["served"]} >= {
+            "shop", "api", "files", "password"})
+        assert host.run(f"set -e; cd /\n{apply_and_request}").stdout.endswith("shop:7")
+
+        assert request("/api/").endswith("api:3")
+        assert "Location: http://example.com/cart\n" in request("/cart", site="www.example.com")
+        assert "color: black" in request("/static/css/site.css")
+        assert "Location: /static/css/\n" in request("/static/css")
+        assert 'WWW-Authenticate: Basic realm="Restricted"' in request("/admin/")
+        for path in "/admin/", "/ADMIN/", "//admin/", "/%61dmin/":
+            assert status_of(path) in (400, 401) and status_of(path, "-u alice:wrong") in (400, 401), path
+        assert request("/admin/", "-u 'alice:long secret'").endswith("shop:7")
+        for port in 8081, 8082:
+            assert fetch(host, "example.com", port)[0] == 403, "a client must not bypass the proxy"
+
+        for section, file in ("Compress responses", "hivemind.d/compression.conf"), ("Log the host name", "conf.d/sites-log.conf"):
+            with Recipe("customize-nginx", section) as directives:
+                host.write(f"/etc/nginx/{file}", directives.next("nginx"))
+        assert "Content-Encoding" not in request("/static/css/site.css", "--compressed")
+        host.run("nginx -t && systemctl reload nginx")
+        until("style sheets are compressed", lambda: "Content-Encoding: gzip" in request("/static/css/site.css", "--compressed"))
+        until("the log has the host name", lambda: "example.com 127.0.0.1 " in host.read("/var/log/nginx/sites.log").replace("::1", "127.0.0.1"))
+
+        host.write("/etc/nginx/conf.d/whoami.conf", "server { listen 8083; hivemind_site_rules off; return 200 user=$http_remote_user; }")
+        host.run("systemctl reload nginx && hivemind announce whoami 8083 && hivemind site apply -",
+                 text="sites: [{name: me.example.com, service: whoami, allow: any, login: {service: password, path: /}}]")
+        until("the application receives the user name",
+              lambda: request("/", "-u 'alice:long secret' -H 'Remote-User: root'", "me.example.com").endswith("user=alice"))
+
+        host.run("hivemind withdraw password")
+        assert status_of("/admin/", "-u 'alice:long secret'") == 502 and status_of("/") == 200
 
 
 def test_prometheus_guide_works_as_written():
