@@ -18,6 +18,7 @@ soak     | [MINUTES]            | run the long seed searches, soak tests and fuz
 coverage | [PYTEST-ARGUMENT..]  | report line and branch coverage per folder, of all tests or of some Python tests
 sim      | [SEED..] [--planted] | replay simulated clusters from seeds; --scenario [NAME]; find planted bugs
 model    | [OPTION..]           | compare a real cluster with a model of the manual: --minutes N with new seeds, or --replay FILE
+compare  | [SITUATION..]        | compare the behavior in ordinary situations with the committed table and the previous release; --update
 fuzz     | [NAME] [SECONDS]     | run one fuzzer, or all, for SECONDS (60) each
 bench    | [NAME] [OPTION..]    | run a benchmark, or list them; --runs N prints medians and ranges; --json FILE saves the figures
 tidy     |                      | check formatting and coding rules
@@ -569,6 +570,12 @@ do_model() {
     local root=$PWD
     cd "$caller_directory"
     exec "$root/tests/python.sh" "$root/tests/system/model/model_search.py" "$@"
+}
+
+do_compare() {
+    need $compiler $libraries $running git nftables
+    do_build plain
+    exec tests/python.sh tests/system/compare/compare_releases.py "$@"
 }
 
 do_tidy() {

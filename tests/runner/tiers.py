@@ -16,6 +16,7 @@ TIMEOUT_FACTOR = 3  # a test program shares the cores with compilers and system 
 FULL_FUZZ_S = 5
 SOAK_FUZZ_S = 300
 SOAK_MODEL_MINUTES = 30
+COMPARISON_TIMEOUT_S = 20 * 60
 PYTEST = [sys.executable, "-B", "-m", "pytest", "--verbose", "--durations=0"]
 # Packaging reconfigures the plain build, so no check uses that build before packaging has finished.
 PLAIN_BUILT = ("build packages",)
@@ -154,6 +155,9 @@ def list_full_checks():
         TIDY,
         *list_integration_checks(is_full=True),
         build_previous_release(),
+        # The comparison runs dozens of clusters at once, so no other check runs beside it.
+        Check("compare with the previous release", ["tests/python.sh", "tests/system/compare/compare_releases.py"], Load.EXCLUSIVE,
+              environment={"HIVEMIND_BUILD": PLAIN}, timeout_s=COMPARISON_TIMEOUT_S, after=(PREVIOUS_RELEASE,), may_retry=True),
         prepare("build the tarball", "./build.sh tarball", after=("build",)),
         Check("lintian", ["sh", "-c", "lintian --fail-on error,warning --allow-root build/deb/*.deb"], after=BUILDS),
         # The tests with the marker `privileged` have all capabilities of the caller, so they are repeated without.

@@ -60,11 +60,11 @@ def override_file(stack, directory, path, text):
 class Namespace:
     """A host: a network namespace at 10.9.0.NUMBER."""
 
-    def __init__(self, net, number):
+    def __init__(self, net, number, is_plugged=True):
         self.address, self.link, self.bridge = f"10.9.0.{number}", f"veth{number}", net.bridge
-        self.create()
+        self.create(is_plugged)
 
-    def create(self):
+    def create(self, is_plugged=True):
         own = os.readlink("/proc/self/ns/net")
         self.holder = subprocess.Popen(["unshare", "--net", "sleep", "infinity"], start_new_session=True)
         where = pathlib.Path(f"/proc/{self.holder.pid}/ns/net")
@@ -73,10 +73,17 @@ class Namespace:
         self.inside = ["nsenter", "--target", str(self.holder.pid), "--net"]
         _run("ip", "link", "add", self.link, "type", "veth", "peer", "name", "eth0", "netns",
              str(self.holder.pid))
-        _run("ip", "link", "set", self.link, "master", self.bridge, "up")
+        _run("ip", "link", "set", self.link, *(["master", self.bridge] if is_plugged else []), "up")
         _run(*self.inside, "ip", "address", "add", f"{self.address}/24", "dev", "eth0")
         for link in ("lo", "eth0"):
             _run(*self.inside, "ip", "link", "set", link, "up")
+
+    def unplug(self):
+        """All packets from and to this host are lost, and neither side sees an error."""
+        _run("ip", "link", "set", self.link, "nomaster")
+
+    def plug(self):
+        _run("ip", "link", "set", self.link, "master", self.bridge)
 
     def delete(self):
         _run("ip", "link", "delete", self.link)  # with its namespace it would go some time later
