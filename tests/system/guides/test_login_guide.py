@@ -30,10 +30,6 @@ LOAD_S = 60
 REQUESTS_PER_CONNECTION_MIN = 20
 
 
-class ConnectionsNotReused(AssertionError):
-    """nginx opens so many connections to the login service that a higher load would use up its local ports."""
-
-
 @pytest.fixture(scope="module")
 def machine():
     with GuideMachine() as machine, run_django("wiki", 8080, WIKI):
@@ -69,8 +65,7 @@ def check_connections_under_load(machine, *requests):
     connection_count = len(set(machine.logins.list_requests()[earlier_count:]))
     summary = f"{len(statuses)} requests used {connection_count} connections to the login service"
     print(summary)
-    if connection_count * REQUESTS_PER_CONNECTION_MIN > len(statuses):
-        raise ConnectionsNotReused(summary)
+    assert connection_count * REQUESTS_PER_CONNECTION_MIN <= len(statuses), summary
 
 
 def test_a_user_signs_in_submits_a_form_and_signs_out(machine):
@@ -90,7 +85,6 @@ def test_a_user_signs_in_submits_a_form_and_signs_out(machine):
     assert machine.browse(page)[1].startswith(f"https://{PORTAL}/")
 
 
-@pytest.mark.xfail(strict=True, raises=ConnectionsNotReused, reason="nginx closes the connection after an answer with a body")
 def test_nginx_reuses_its_connections_to_lemonldap(machine):
     require_lemonldap(machine)
     sign_in(machine, f"https://{WIKI}/")
@@ -98,7 +92,6 @@ def test_nginx_reuses_its_connections_to_lemonldap(machine):
     check_connections_under_load(machine, ({"Cookie": f"lemonldap={session}"}, 200), ({"Accept": "text/html"}, 302))
 
 
-@pytest.mark.xfail(strict=True, raises=ConnectionsNotReused, reason="nginx closes the connection after an answer with a body")
 def test_nginx_reuses_its_connections_to_a_login_service_whose_answers_have_a_body(machine):
     machine.apply(SITE_FILE % "stand-in")
     check_connections_under_load(machine, ({"Cookie": STAND_IN_COOKIE}, 200), ({}, 401))
