@@ -98,15 +98,18 @@ class Proxy(Nginx):
     def send(self, request, cookie=""):
         earlier_checks = Application.login_checks
         response = self.clients.send(request, cookie)
-        self.counts["requests", LOGIN_SERVICE] += Application.login_checks - earlier_checks
+        checks = Application.login_checks - earlier_checks
+        lacks_verdict = response.has_failed_login and checks > 0
+        self.counts["requests", LOGIN_SERVICE] += checks - lacks_verdict  # a failed check is counted below
         service = LOGIN_SERVICE if response.has_failed_login else response.headers.get("x-service", "(other)")
         is_proxied = ":" in response.headers.get("x-attempts", "")
         is_error = response.has_failed_login or response.status >= 500 and not request.preview
         self.counts["requests", service] += is_proxied or is_error
         self.counts["errors", service] += is_error
         # A broken page that nginx has tried is unserved only if the last attempt found no working instance. A healthy instance
-        # that refuses connections causes unserved requests only at first (alerts.md).
-        is_undecided = is_proxied and request.path == BROKEN_PAGE or service in self.unreachable_services
+        # that refuses connections causes unserved requests only at first (alerts.md). An answer without a verdict is unserved
+        # only if the login service has no healthy instance.
+        is_undecided = is_proxied and request.path == BROKEN_PAGE or lacks_verdict or service in self.unreachable_services
         self.counts["undecided" if is_undecided else "unserved", service] += is_error
         return response
 

@@ -10,7 +10,7 @@ import threading
 import typing
 
 from cluster import DEADLINE_S
-from model_names import BROKEN_PAGE, CLIENTS, FORGED_USER, LOGINS
+from model_names import BROKEN_PAGE, CLIENTS, FORGED_USER, SIGN_IN_URL, login_answer
 from nginx import CERTIFICATE
 
 TLS_HANDSHAKE = b"\x16"
@@ -35,13 +35,6 @@ def tls_context():
         print(CERTIFICATE, file=file, flush=True)
         context.load_cert_chain(file.name)
     return context
-
-
-def check_login(login, user):
-    """Returns the status line of a login service."""
-    if user in LOGINS[login]:
-        return "200 OK"
-    return "403 Forbidden" if user in LOGINS["members"] else "401 Unauthorized"
 
 
 class Application:
@@ -80,6 +73,13 @@ class Application:
             else:
                 self.serve_requests(connection, "http")
 
+    @staticmethod
+    def answer_check(login, headers):
+        Application.login_checks += 1
+        user = headers["user-agent"]
+        return (f"HTTP/1.1 {login_answer(login, user, headers['x-forwarded-uri'])} Answer\r\nRemote-User: {user}\r\n"
+                f"Location: {SIGN_IN_URL}\r\nContent-Length: 6\r\n\r\nsecret").encode()
+
     def serve_requests(self, connection, scheme):
         with connection.makefile("rb") as stream:
             while True:
@@ -92,15 +92,13 @@ class Application:
                     connection.sendall(b"HTTP/1.1 ")  # nginx counts no failure if a reused connection closes without data
                     return
                 status = "503 Sick" if path == "/health" and self.mode == "sick" else "200 OK"
-                user = headers.get("remote-user", "")
                 if path.startswith("/login?"):
-                    Application.login_checks += 1
-                    user = headers["user-agent"]
-                    status = check_login(path.partition("?")[2], user)
+                    connection.sendall(self.answer_check(path.partition("?")[2], headers))
+                    continue
                 caching = "max-age=3600" if path.endswith("/cached") else "no-store"
                 connection.sendall(f"HTTP/1.1 {status}\r\nContent-Length: 0\r\nCache-Control: {caching}\r\n"
                                    f"X-Host: {self.endpoint[0]}\r\nX-Port: {self.endpoint[1]}\r\nX-Scheme: {scheme}\r\n"
-                                   f"Remote-User: {user}\r\nX-Frame-Options: backend\r\n"
+                                   f"Remote-User: {headers.get('remote-user', '')}\r\nX-Frame-Options: backend\r\n"
                                    f"X-Path: {path}\r\nX-Prefix: {headers.get('x-forwarded-prefix', '')}\r\n\r\n".encode())
                 if headers.get("connection") == "close":
                     return

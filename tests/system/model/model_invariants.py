@@ -54,7 +54,7 @@ def compare_response(proxy, request, response, expectation):
     ensure(expectation.may_fail_login or not response.has_failed_login, f"{what}: the login service has failed")
     header = "backend" if expectation.header is None and response.status == 200 else expectation.header
     compare(f"{what}: X-Frame-Options", response.headers.get("x-frame-options"), header or None)
-    if response.status == 308:
+    if response.status in (302, 303, 308):
         compare(f"{what}: Location", response.headers["location"], expectation.location)
     if response.status == 200:
         endpoints = [instance.endpoint for instance in pool.candidates()[0]]
@@ -388,7 +388,7 @@ def check_routing_of_release_1_3(run):
 
 
 def is_denial(response):
-    return response.status in (400, 401, 403)
+    return response.status in (302, 303, 400, 401, 403)
 
 
 def is_decided(response):
@@ -444,7 +444,7 @@ def check_opening_is_named(run):
         return
     for (proxy, request), response in run.settled_responses().items():
         previous = run.previous_responses.get((proxy, request))
-        if previous and previous.status in (401, 403) and response.status == 200 and not request.forwarded_host:
+        if previous and previous.status in (302, 303, 401, 403) and response.status == 200 and not request.forwarded_host:
             ensure(any(site in command_output(run) for site in matching_sites(request.domain)),
                    f"{request} was denied, and now gets {response}, but the command printed: {command_output(run)}")
 

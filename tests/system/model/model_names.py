@@ -30,8 +30,20 @@ OFFICE, GUEST, INTERNET = "127.0.0.21", "127.0.0.22", "203.0.113.9"
 # The source address of each client's connection, followed by its X-Forwarded-For header.
 CLIENTS = {"office": (OFFICE,), "guest": (GUEST,), "visitor": (OFFICE, INTERNET)}
 LOGINS = {"members": ("office", "visitor"), "operators": ("visitor",)}  # the clients that each login admits; the guest has no session
+# The login `operators` answers the guest's requests for these paths with other statuses than 401. Every answer has a redirect and a body.
+GUEST_ANSWERS = {"/": 307, "/admin": 303, "/admin/users": 307, "/admin/help": 302, "/administrator": 404, "/ADMIN/users": 301}
+SIGN_IN_URL = "https://id.example/"
 FORGED_USER = "forged"  # every client sends this identity
 UPLOAD_BYTES = 1025
+
+
+def login_answer(login, client, path):
+    """Returns the status with which the login service answers a check."""
+    if client in LOGINS[login]:
+        return 200
+    if client in LOGINS["members"]:
+        return 403
+    return GUEST_ANSWERS.get(path, 401) if login == "operators" else 401
 
 
 def address_of(host, port):

@@ -6,10 +6,11 @@ import posixpath
 import typing
 
 from model_balancing import Pool
-from model_names import CLIENTS, LOGIN_SERVICE, LOGINS, matching_sites
+from model_names import CLIENTS, LOGIN_SERVICE, SIGN_IN_URL, login_answer, matching_sites
 from model_rules import PUBLIC, get_option, login_of
 
 PRIVATE_NETWORKS = (ipaddress.ip_network("127.0.0.0/8"), ipaddress.ip_network("10.0.0.0/8"))  # those that the test uses
+CLIENT_STATUSES = {401: 401, 403: 403, 302: 302, 303: 303, 307: 302}  # by the verdicts of a login service that admit no client
 
 
 class Request(typing.NamedTuple):
@@ -203,9 +204,11 @@ class Router:
         return self.apply_login(request, site, *logins, expectation) if logins else expectation
 
     def apply_login(self, request, site, login, expectation):
-        if request.client not in LOGINS[login]:
-            expectation = Expectation({403 if request.client in LOGINS["members"] else 401})
-        instances, expectation.may_fail_login = Pool(self.state, LOGIN_SERVICE, site).candidates()
+        answer = login_answer(login, request.client, request.path)
+        if answer != 200:
+            expectation = Expectation({CLIENT_STATUSES.get(answer, 502)}, location=SIGN_IN_URL)
+        instances, may_fail = Pool(self.state, LOGIN_SERVICE, site).candidates()
+        expectation.may_fail_login = may_fail or answer not in (200, *CLIENT_STATUSES)
         expectation.statuses = (expectation.statuses if instances else set()) | ({502} if expectation.may_fail_login else set())
         return expectation
 
