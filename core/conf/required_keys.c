@@ -93,11 +93,39 @@ static void finish_value(struct hm_conf *conf, struct hm_conf_node *node,
     remove_broken(node);
 }
 
-static void report_missing(const struct hm_conf_node *map, const struct hm_conf_key *key,
-                           const char *names, struct hm_conf_errors *errors)
+/* Appends how a message refers to the map, such as "this entry of 'sites'". */
+static void describe_map(const struct hm_conf_node *map, struct hm_buf *out)
 {
-    hm_conf_error(errors, &map->origin, "%s is missing%s%s: %s", names, map->key ? " in " : "",
-                  map->key ? map->key->name : "", key->help);
+    if (map->key->shape != HM_CONF_ONE) {
+        hm_buf_append_text(out, "this entry of ");
+    }
+    hm_buf_printf(out, "'%s'", map->key->name);
+}
+
+static void report_missing_key(const struct hm_conf_node *map, const struct hm_conf_key *key,
+                               struct hm_conf_errors *errors)
+{
+    HM_LOCAL(hm_buf, place);
+    if (!map->key) {
+        hm_conf_error(errors, &map->origin, "%s is missing: %s", key->name, key->help);
+        return;
+    }
+    describe_map(map, &place);
+    hm_conf_error(errors, &map->origin, "%s needs the key '%s' (%s)", hm_buf_text(&place),
+                  key->name, key->help);
+}
+
+static void report_missing_group(const struct hm_conf_node *map, const char *names,
+                                 struct hm_conf_errors *errors)
+{
+    HM_LOCAL(hm_buf, place);
+    if (!map->key) {
+        hm_conf_error(errors, &map->origin, "one of these keys is required: %s", names);
+        return;
+    }
+    describe_map(map, &place);
+    hm_conf_error(errors, &map->origin, "%s needs one of these keys: %s", hm_buf_text(&place),
+                  names);
 }
 
 static bool is_in_group(const struct hm_conf_key *key, const struct hm_conf_key *first)
@@ -130,10 +158,10 @@ static void check_group(const struct hm_conf_node *map, size_t first_row,
         HM_LOCAL(hm_buf, names);
         HM_EACH(map->schema->keys, map->schema->count, key) {
             if (is_in_group(key, first)) {
-                hm_buf_printf(&names, "%s%s", names.size ? " or " : "", key->name);
+                hm_buf_printf(&names, "%s%s", names.size ? ", " : "", key->name);
             }
         }
-        report_missing(map, first, hm_buf_text(&names), errors);
+        report_missing_group(map, hm_buf_text(&names), errors);
     }
 }
 
@@ -150,7 +178,7 @@ static void check_row(const struct hm_conf_node *map, size_t row, struct hm_conf
     if (key->one_of) {
         check_group(map, row, errors);
     } else if (key->required && is_missing(map, key)) {
-        report_missing(map, key, key->name, errors);
+        report_missing_key(map, key, errors);
     }
 }
 

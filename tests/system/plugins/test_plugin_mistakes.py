@@ -134,7 +134,7 @@ def test_the_key_of_a_custom_filter_is_checked_with_its_schema():
         for item, culprit, phrase in (("sieve: {rules: [{to: '::1'}]}", "to:", "use IPv4"),
                                       ("sieve: {rules: [{to: x.y}]}", "x.y", "to: "),
                                       ("sieve: {rule: []}", "rule:", "did you mean 'rules'"),
-                                      ("sieve: {}", "sieve", "rules is missing in sieve"),
+                                      ("sieve: {}", "sieve", "'sieve' needs the key 'rules'"),
                                       (f"{{{valid}, nsid: {{}}}}", "nsid", "'sieve' and 'nsid' are mutually exclusive"),
                                       ("absent: {}", "absent", "set `modules: [DIRECTORY]`"),
                                       ("../modules/sieve: {}", "../", "unknown key")):

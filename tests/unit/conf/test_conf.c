@@ -296,7 +296,8 @@ TEST(test_a_key_set_in_two_files_is_an_error, set_up, tear_down)
     assert_int_equal(merge(fixture, "\n\nservices: [{name: a}]\nnane: x\n", "jion: a\n", &conf),
                      HM_BAD_CONFIG);
     const char *printed = printed_errors(fixture);
-    assert_non_null(strstr(printed, "main.yaml:3:12: port is missing in services"));
+    assert_non_null(
+        strstr(printed, "main.yaml:3:12: this entry of 'services' needs the key 'port'"));
     assert_true(strstr(printed, "main.yaml:4:1: ") < strstr(printed, "conf.d/a.yaml:1:1: "));
     assert_true(strstr(printed, "main.yaml:3:12: ") < strstr(printed, "main.yaml:4:1: "));
     hm_conf_free(conf);

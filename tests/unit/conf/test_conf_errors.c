@@ -83,11 +83,10 @@ TEST(test_key_errors_are_reported_with_a_fix, set_up, tear_down)
          "  - name: c\n"
          "    port: 3\n"
          "    check: {http: /x, tcp: true}\n",
-         "a.yaml:4:5: name is missing in services: service name; all instances of a service use "
-         "the same name\n"
-         "a.yaml:7:5: tcp or http or https or grpc or command or none is missing in check: pass if "
-         "a TCP "
-         "connection to the service's port on the host's first address succeeds\n"
+         "a.yaml:4:5: this entry of 'services' needs the key 'name' (service name; all instances "
+         "of "
+         "a service use the same name)\n"
+         "a.yaml:7:5: 'check' needs one of these keys: tcp, http, https, grpc, command, none\n"
          "a.yaml:10:23: 'http' and 'tcp' are mutually exclusive: set only one of them\n"},
         {"key_file: /k\n"
          "roles: [host]\n"

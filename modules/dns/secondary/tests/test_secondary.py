@@ -526,7 +526,7 @@ def test_invalid_settings_are_reported_with_their_position():
     with Cluster() as cluster:
         path = cluster.dir / "node.yaml"
         for zone, expected in (("sources: [records, {secondary: {from: [10.0.0.1]}}]", "cannot have other sources"),
-                               ("sources: [{secondary: {tsig: ns2}}]", "from is missing"),
+                               ("sources: [{secondary: {tsig: ns2}}]", "'secondary' needs the key 'from'"),
                                (f"sources: [{{secondary: {{from: {['10.0.0.1'] * 17}}}}}]", "more than 16"),
                                ("sources: [{}]", "empty entry"),
                                ("sources: [{secondary: {from: [10.0.0.1]}}], dnssec: {}", "dnssec: not allowed in a secondary zone"),
