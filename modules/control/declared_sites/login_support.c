@@ -86,13 +86,6 @@ void hm_login_support_review(const struct hm_module_ctx *ctx, const struct hm_si
         if (first.size == 0 && !hm_site_has_login(&old.site)) {
             first = planned->name;
         }
-        if (hm_site_options_login(&site->options) && !hm_site_options_login(&old.site.options) &&
-            json_array_size(warnings) < WARNINGS_MAX) {
-            json_array_append_new(
-                warnings, json_sprintf("the login of %.*s also closes any nginx upstream with "
-                                       "service=%s, including TCP and UDP proxies",
-                                       HM_TEXT(planned->name), site->service.text));
-        }
         struct hm_bytes page = find_sign_in_loop(site);
         if (page.size && json_array_size(warnings) < WARNINGS_MAX) {
             json_array_append_new(

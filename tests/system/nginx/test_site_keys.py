@@ -138,7 +138,7 @@ def test_the_keys_survive_an_export_and_appear_in_listings():
                 response_headers={"Content-Security-Policy": "default-src 'self'; a: {b}, #c", "X-Off": "", "X-On": "yes"}, max_body_size="0")
     with Sites() as sites:
         start_services(sites)
-        assert f"the login of {WIKI} also closes any nginx upstream with service=wiki" in apply(sites.control, wiki)
+        assert "upstream" not in apply(sites.control, wiki)
         (sites.control.dir / "export.yaml").write_text(sites.control.cli("site export").stdout)
         assert "0 changed, 1 unchanged" in sites.control.cli("site apply", sites.control.dir / "export.yaml").stdout
         [exported] = sites.control.json("site export")["sites"]
