@@ -134,8 +134,9 @@ static const char *find_target_error(const struct hm_site_declaration *site,
     if (hm_site_route_is_exemption(route) &&
         !HM_FIND(site->routes, site->routes_count, shorter,
                  shorter->prefix.size && hm_site_route_lifts_allowlist(route, shorter))) {
-        return "a route without a service needs an allowlist, unless it exempts its prefix from a "
-               "shorter route without a service";
+        return "a route without a service needs an allowlist. To open the prefix with `allow: "
+               "any`, "
+               "also state its `service`";
     }
     return NULL;
 }

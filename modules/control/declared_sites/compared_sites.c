@@ -1,5 +1,6 @@
 #include "modules/control/declared_sites/compared_sites.h"
 
+#include "core/service/availability.h"
 #include "modules/lib/sites/site_file.h"
 
 #include <string.h>
@@ -134,14 +135,14 @@ static void add_use(struct hm_compared_sites *sites, struct hm_compared_name *su
 static void add_subject(struct hm_compared_sites *sites, struct hm_bytes name)
 {
     struct hm_compared_name *subject = hm_compared_sites_name(sites, name);
-    if (subject->instance_counts[HM_BEFORE]) {
+    if (subject->tallies[HM_BEFORE]) {
         return;
     }
     for (size_t side = 0; side < HM_SIDES; side++) {
         const struct hm_name_rules *rules = subject->rules[side];
         size_t route_count = rules ? rules->site.routes_count : 0;
-        subject->instance_counts[side] =
-            hm_arena_alloc(&sites->effects->arena, 1 + route_count, sizeof(size_t));
+        subject->tallies[side] = hm_arena_alloc(&sites->effects->arena, 1 + route_count,
+                                                sizeof(struct hm_instance_tally));
         if (rules) {
             add_use(sites, subject, &rules->site.service);
         }
@@ -308,9 +309,29 @@ static struct hm_instance_group *find_group(struct grouping *grouping,
     return group;
 }
 
+static enum hm_readiness rate_instance(const struct hm_service *instance)
+{
+    switch (hm_condition_of(instance, false, false)) {
+    case HM_CONDITION_DRAINING:
+    case HM_CONDITION_CLOSED:
+        return HM_READINESS_STOPPED;
+    case HM_CONDITION_WAITING:
+        return HM_READINESS_STARTING;
+    default:
+        return HM_READINESS_SERVING;
+    }
+}
+
+static void add_tally(struct hm_instance_tally *sum, struct hm_instance_tally tally)
+{
+    sum->count += tally.count;
+    sum->readiness = hm_max(sum->readiness, tally.readiness);
+}
+
 static void add_instance(void *grouping, const struct hm_service *instance)
 {
-    find_group(grouping, instance)->count++;
+    add_tally(&find_group(grouping, instance)->tally,
+              (struct hm_instance_tally){1, rate_instance(instance)});
 }
 
 bool hm_instance_group_serves(const struct hm_instance_group *group,
@@ -337,7 +358,7 @@ struct hm_compared_name **hm_compared_sites_list_subjects(const struct hm_compar
     }
     HM_EACH(scope->vhosts, scope->vhost_count, vhost) {
         struct hm_compared_name *name = hm_text_map_find(&sites->names, vhost->name);
-        if (name && name->instance_counts[HM_BEFORE]) {
+        if (name && name->tallies[HM_BEFORE]) {
             HM_APPEND(subjects, *count) = name;
         }
     }
@@ -354,7 +375,7 @@ static void count_group(const struct hm_instance_group *group,
     const struct hm_site_declaration *site = &subject->rules[side]->site;
     for (size_t i = 0; i <= site->routes_count; i++) {
         if (hm_name_equal(i ? &site->routes[i - 1].service : &site->service, &service->name)) {
-            subject->instance_counts[side][i] += group->count;
+            add_tally(&subject->tallies[side][i], group->tally);
         }
     }
 }
@@ -404,24 +425,29 @@ void hm_compared_sites_fini(struct hm_compared_sites *sites)
     hm_text_map_fini(&sites->names);
 }
 
-bool hm_compared_sites_can_log_in(struct hm_compared_sites *sites, enum hm_compared_side side,
-                                  const struct hm_site_location *location)
+enum hm_readiness hm_compared_sites_rate_login(struct hm_compared_sites *sites,
+                                               enum hm_compared_side side,
+                                               const struct hm_site_location *location)
 {
     const struct hm_site_login *login = location->path.audience.login;
     if (!login) {
-        return true;
+        return HM_READINESS_SERVING;
     }
     const struct hm_compared_service *service =
         hm_text_map_find(&sites->services, hm_name_bytes(&login->service));
     const struct hm_destination destination = hm_destination_of_route(location->rules->traits);
+    struct hm_instance_tally sum = {0};
     for (size_t i = 0; service && i < service->groups.count; i++) {
         const struct hm_instance_group *group = service->groups.entries[i].value;
         sites->work++;
-        if (group->count && hm_instance_serves(&group->scopes[side], &destination)) {
-            return true;
+        if (hm_instance_serves(&group->scopes[side], &destination)) {
+            add_tally(&sum, group->tally);
+        }
+        if (sum.readiness == HM_READINESS_SERVING) {
+            break;
         }
     }
-    return false;
+    return sum.readiness;
 }
 
 /* ---- paths ---- */
@@ -449,9 +475,8 @@ struct hm_site_location hm_compared_sites_locate(struct hm_compared_sites *sites
     struct hm_site_location location = {
         rules, hm_site_path_resolve(&rules->site, path, &sites->effects->arena)};
     const struct hm_declared_route *route = location.path.route;
-    if (name->instance_counts[side]) {
-        location.instance_count =
-            name->instance_counts[side][route ? route - rules->site.routes + 1 : 0];
+    if (name->tallies[side]) {
+        location.instances = name->tallies[side][route ? route - rules->site.routes + 1 : 0];
     }
     count_lookup(sites, &rules->site);
     return location;

@@ -30,9 +30,9 @@ struct hm_compared_name {
     const struct hm_name_rules *rules[HM_SIDES]; /* NULL: the name does not exist */
     bool has_new_rules;
     bool has_ended; /* see hm_site_preview.ended; no instance serves the name afterward */
-    /* Only for a subject, which is a name whose rules or instances can change. The counts are for
+    /* Only for a subject, which is a name whose rules or instances can change. The tallies are for
      * the site's own service, and then for each route. */
-    size_t *instance_counts[HM_SIDES];
+    struct hm_instance_tally *tallies[HM_SIDES];
 };
 
 /* Returns true if the name is a site with an allowlist or a login, and its declaration ends. */
@@ -46,7 +46,7 @@ bool hm_compared_names_are_new_and_alike(const struct hm_compared_name *a,
  * group for its future instances, so that the order of a deployment does not hide an open page. */
 struct hm_instance_group {
     struct hm_instance_scope scopes[HM_SIDES];
-    size_t count;
+    struct hm_instance_tally tally;
 };
 
 struct hm_compared_service {
@@ -91,9 +91,11 @@ bool hm_instance_group_serves(const struct hm_instance_group *group,
                               const struct hm_compared_service *service,
                               const struct hm_compared_name *name, enum hm_compared_side side);
 
-/* Returns false if the location, which belongs to a subject, has a login without any instance. */
-bool hm_compared_sites_can_log_in(struct hm_compared_sites *sites, enum hm_compared_side side,
-                                  const struct hm_site_location *location);
+/* Returns the readiness of the login service of a location, which belongs to a subject. A location
+ * without a login has HM_READINESS_SERVING. */
+enum hm_readiness hm_compared_sites_rate_login(struct hm_compared_sites *sites,
+                                               enum hm_compared_side side,
+                                               const struct hm_site_location *location);
 
 /* Resolves a path of a name. The result points into `path`. */
 struct hm_site_location hm_compared_sites_locate(struct hm_compared_sites *sites,

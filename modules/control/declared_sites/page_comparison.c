@@ -11,6 +11,7 @@ struct pages {
     struct hm_text_map *bypassed;
     /* The backend paths at which the clients of some name changed before; loaded on demand. */
     struct hm_text_map boundaries;
+    struct hm_text_map covered; /* see hm_site_next_covered_path; loaded with the boundaries */
     bool has_boundaries;
     bool has_login; /* some name had a login before; loaded with the boundaries */
     /* The results of search_page, because the sites of a service are often alike. */
@@ -78,12 +79,23 @@ static void add_boundaries(const struct pages *pages, const struct hm_compared_n
     }
 }
 
+static void add_covered_paths(struct pages *pages, const struct hm_site_declaration *site)
+{
+    struct hm_bytes backend_path;
+    for (size_t cursor = 0;
+         hm_site_next_covered_path(site, &pages->service->name, &cursor, &backend_path);) {
+        pages->sites->work += 1 + site->routes_count / 4;
+        (void)hm_text_map_insert(&pages->covered, backend_path, arena_of(pages));
+    }
+}
+
 static const struct hm_text_map *find_old_boundaries(struct pages *pages)
 {
     const struct hm_compared_name *name;
     size_t cursor = 0;
     while (!pages->has_boundaries && (name = next_name(pages, HM_BEFORE, &cursor))) {
         add_boundaries(pages, name, HM_BEFORE, &pages->boundaries);
+        add_covered_paths(pages, &name->rules[HM_BEFORE]->site);
         pages->has_login |= hm_site_has_login(&name->rules[HM_BEFORE]->site);
     }
     pages->has_boundaries = true;
@@ -96,20 +108,39 @@ static bool is_stated(const struct hm_site_location *location)
            hm_site_states_audience(&location->rules->site, location->path.path);
 }
 
+static bool is_sign_in(const struct hm_site_location *location)
+{
+    return hm_site_path_is_sign_in(&location->rules->site, &location->path);
+}
+
+/* What a search among the other paths to a page looks for. */
+struct search {
+    enum hm_compared_side side;
+    unsigned restrictions; /* the kinds that count */
+    bool wants_diverted;   /* before the change: only a path that a route leads elsewhere */
+};
+
+static const struct search LOST_LOGIN = {HM_BEFORE, HM_RESTRICTION_LOGIN};
+static const struct search LOST_ALLOWLIST = {HM_BEFORE, HM_RESTRICTION_ALLOW};
+static const struct search LOST_RESTRICTION = {HM_BEFORE, HM_RESTRICTION_ALL};
+static const struct search LOST_COVER = {HM_BEFORE, HM_RESTRICTION_ALL, .wants_diverted = true};
+static const struct search BYPASS = {HM_AFTER, HM_RESTRICTION_ALL};
+
 enum verdict { VERDICT_IRRELEVANT, VERDICT_EVIDENCE, VERDICT_PROOF };
 
 /* Judges another path to the page of `subject`. The paths before the change show whether `subject`
- * lifts one of the page's `restrictions`, and the paths afterward whether its own restrictions have
+ * lifts one of the page's restrictions, and the paths afterward whether its own restrictions have
  * a bypass. */
-static enum verdict judge_path(const struct pages *pages, enum hm_compared_side side,
+static enum verdict judge_path(const struct pages *pages, const struct search *search,
                                const struct hm_site_location *subject,
-                               const struct hm_site_location *other, unsigned restrictions)
+                               const struct hm_site_location *other)
 {
-    if (side == HM_BEFORE) {
-        bool is_kept =
-            hm_compared_sites_includes(pages->sites, other, subject) ||
-            (restrictions != HM_RESTRICTION_ALL &&
-             hm_audience_includes_by(&other->path.audience, &subject->path.audience, restrictions));
+    if (search->side == HM_BEFORE) {
+        bool is_kept = other->is_diverted != search->wants_diverted ||
+                       hm_compared_sites_includes(pages->sites, other, subject) ||
+                       (search->restrictions != HM_RESTRICTION_ALL &&
+                        hm_audience_includes_by(&other->path.audience, &subject->path.audience,
+                                                search->restrictions));
         return is_kept ? VERDICT_IRRELEVANT : VERDICT_EVIDENCE;
     }
     bool lacks_login = subject->path.audience.login && !other->path.audience.login;
@@ -121,14 +152,14 @@ static enum verdict judge_path(const struct pages *pages, enum hm_compared_side 
     return VERDICT_PROOF;
 }
 
-static struct hm_site_location find_witness(const struct pages *pages, enum hm_compared_side side,
-                                            const struct hm_site_location *subject,
-                                            unsigned restrictions)
+static struct hm_site_location find_witness(const struct pages *pages, const struct search *search,
+                                            const struct hm_site_location *subject)
 {
     HM_LOCAL(hm_buf, path);
     HM_LOCAL(hm_buf, spelling);
+    const enum hm_compared_side side = search->side;
     /* A path without the login excuses no further path without that login. */
-    const bool may_excuse = side == HM_BEFORE && restrictions != HM_RESTRICTION_LOGIN;
+    const bool may_excuse = side == HM_BEFORE && search->restrictions != HM_RESTRICTION_LOGIN;
     HM_LOCAL(hm_buf, uncovered);
     hm_buf_set(&uncovered, subject->path.audience.allow);
     struct hm_site_location witness = {0};
@@ -137,16 +168,13 @@ static struct hm_site_location find_witness(const struct pages *pages, enum hm_c
         for (size_t paths = 0;
              hm_site_next_path_to(&name->rules[side]->site, &pages->service->name,
                                   subject->path.backend_path, &paths, &path, &spelling);) {
-            /* A diverted path can bypass a restriction, but neither restricts nor publishes a page.
-             */
-            if (side == HM_BEFORE && spelling.size > path.size) {
-                continue;
-            }
             struct hm_site_location other =
                 hm_compared_sites_locate(pages->sites, name, side, hm_buf_view(&spelling));
             other.path.path = hm_buf_view(&path);
-            enum verdict verdict = judge_path(pages, side, subject, &other, restrictions);
-            if (may_excuse && !other.path.is_redirected) {
+            other.is_diverted = spelling.size > path.size;
+            enum verdict verdict = judge_path(pages, search, subject, &other);
+            /* A diverted or redirected path can bypass a restriction, but publishes no page. */
+            if (may_excuse && !other.is_diverted && !other.path.is_redirected) {
                 hm_audience_cover(&other.path.audience, &subject->path.audience, &uncovered);
                 if (uncovered.size == 0) {
                     return (struct hm_site_location){0};
@@ -155,7 +183,8 @@ static struct hm_site_location find_witness(const struct pages *pages, enum hm_c
             if (verdict != VERDICT_IRRELEVANT && !witness.rules) {
                 struct hm_bytes copy = hm_arena_copy(arena_of(pages), other.path.path);
                 witness = hm_compared_sites_locate(pages->sites, name, side, copy);
-                witness.instance_count = 0;
+                witness.instances = (struct hm_instance_tally){0};
+                witness.is_diverted = other.is_diverted;
             }
             if (verdict == VERDICT_PROOF) {
                 return witness;
@@ -167,17 +196,17 @@ static struct hm_site_location find_witness(const struct pages *pages, enum hm_c
 
 /* Returns a path that restricted the page before, unless its paths together admitted all clients of
  * `subject`; or a path that admits further clients afterward. Returns NULL if there is none. */
-static const struct hm_site_location *search_page(struct pages *pages, enum hm_compared_side side,
-                                                  const struct hm_site_location *subject,
-                                                  unsigned restrictions)
+static const struct hm_site_location *search_page(struct pages *pages, const struct search *search,
+                                                  const struct hm_site_location *subject)
 {
     HM_LOCAL(hm_buf, key);
-    hm_buf_printf(&key, "%d %u %.*s ", side, restrictions, HM_TEXT(subject->path.backend_path));
+    hm_buf_printf(&key, "%d %u %d %.*s ", search->side, search->restrictions,
+                  search->wants_diverted, HM_TEXT(subject->path.backend_path));
     hm_audience_describe(&subject->path.audience, &key);
     struct hm_site_location *witness = hm_text_map_find(&pages->searches, hm_buf_view(&key));
     if (!witness) {
         witness = hm_arena_alloc(arena_of(pages), 1, sizeof *witness);
-        *witness = find_witness(pages, side, subject, restrictions);
+        *witness = find_witness(pages, search, subject);
         hm_text_map_insert(&pages->searches, hm_buf_view(&key), arena_of(pages))->value = witness;
     }
     if (!witness->rules) {
@@ -236,7 +265,8 @@ static size_t measure_prefix(const struct hm_site_declaration *site, struct hm_b
     return size;
 }
 
-/* Below its prefix, a removed route accounts only for the pages that the route has led to. */
+/* Below its prefix, a removed route accounts only for the pages that the route has led to.
+ * site_comparison.c decides whether the route may be removed. */
 static bool is_removed_route(const struct path_change *change)
 {
     const struct hm_name_rules *before = change->before.rules, *after = change->after.rules;
@@ -253,6 +283,9 @@ static bool is_allow_intended(const struct pages *pages, const struct path_chang
     const struct hm_name_rules *before = change->before.rules, *after = change->after.rules;
     struct hm_bytes path = change->after.path.path;
     if (is_stated(&change->after) || hm_compared_name_loses_allowlist(change->name)) {
+        return true;
+    }
+    if (is_sign_in(&change->after)) { /* every client of the site must be able to sign in */
         return true;
     }
     if (!before || !after->source.size || !change->name->has_new_rules) {
@@ -295,29 +328,15 @@ static bool is_login_intended(struct pages *pages, const struct path_change *cha
     return hm_audience_includes_by(&restated, &change->after.path.audience, HM_RESTRICTION_LOGIN);
 }
 
-static void check_opening(struct pages *pages, const struct path_change *change)
+static void report_opening(struct pages *pages, enum hm_site_effect_kind kind,
+                           const struct path_change *change, const struct hm_site_location *other)
 {
     struct hm_bytes path = change->after.path.path;
-    const struct hm_site_location *other = NULL;
-    if (!is_login_intended(pages, change)) {
-        other = search_page(pages, HM_BEFORE, &change->after, HM_RESTRICTION_LOGIN);
-    }
-    if (!other && !is_allow_intended(pages, change)) {
-        other = search_page(pages, HM_BEFORE, &change->after, HM_RESTRICTION_ALLOW);
-    }
-    bool is_side_effect = other != NULL;
-    /* It is usual that the sites of one service state different allowlists. */
-    if (!other && hm_audience_is_public(&change->after.path.audience)) {
-        other = search_page(pages, HM_BEFORE, &change->after, HM_RESTRICTION_ALL);
-    }
-    if (!other) {
-        return;
-    }
     bool is_new = hm_path_set_add(pages->opened, change->name, path, arena_of(pages));
-    enum hm_site_effect_kind kind =
-        is_side_effect ? HM_SITE_EFFECT_SIDE_EFFECT : HM_SITE_EFFECT_OPENED;
     /* A warning about other instances must not hide the first refusal. */
-    if (is_new || (is_side_effect && pages->sites->effects->totals[kind] == 0)) {
+    bool is_first_refusal =
+        kind == HM_SITE_EFFECT_SIDE_EFFECT && pages->sites->effects->totals[kind] == 0;
+    if (is_new || is_first_refusal) {
         struct hm_site_effect *effect =
             hm_compared_sites_report(pages->sites, kind, change->name, path);
         if (effect) {
@@ -326,14 +345,50 @@ static void check_opening(struct pages *pages, const struct path_change *change)
     }
 }
 
+static void check_opening(struct pages *pages, const struct path_change *change)
+{
+    const struct hm_site_location *other = NULL;
+    if (!is_login_intended(pages, change)) {
+        other = search_page(pages, &LOST_LOGIN, &change->after);
+    }
+    if (!other && !is_allow_intended(pages, change)) {
+        other = search_page(pages, &LOST_ALLOWLIST, &change->after);
+    }
+    if (other) {
+        report_opening(pages, HM_SITE_EFFECT_SIDE_EFFECT, change, other);
+        return;
+    }
+    /* It is usual that the sites of one service state different allowlists. */
+    if (hm_audience_is_public(&change->after.path.audience)) {
+        other = search_page(pages, &LOST_RESTRICTION, &change->after);
+    }
+    if (other) {
+        report_opening(pages, HM_SITE_EFFECT_OPENED, change, other);
+    }
+}
+
+/* The service may have no page at a covered path, so a new way to that path only causes a warning.
+ */
+static void check_uncovering(struct pages *pages, const struct path_change *change)
+{
+    if (is_stated(&change->after) && !hm_audience_is_public(&change->after.path.audience)) {
+        return;
+    }
+    const struct hm_site_location *other = search_page(pages, &LOST_COVER, &change->after);
+    if (other) {
+        report_opening(pages, HM_SITE_EFFECT_OPENED, change, other);
+    }
+}
+
+/* A sign-in route only inherits the allowlist of its site, and other sites need the same pages. */
 static void check_bypass(struct pages *pages, const struct path_change *change)
 {
     struct hm_bytes path = change->after.path.path;
-    if (pages->sites->effects->totals[HM_SITE_EFFECT_BYPASSED] > HM_SITE_FINDINGS_MAX) {
+    if (pages->sites->effects->totals[HM_SITE_EFFECT_BYPASSED] > HM_SITE_FINDINGS_MAX ||
+        is_sign_in(&change->after)) {
         return;
     }
-    const struct hm_site_location *other =
-        search_page(pages, HM_AFTER, &change->after, HM_RESTRICTION_ALL);
+    const struct hm_site_location *other = search_page(pages, &BYPASS, &change->after);
     if (other && hm_path_set_add(pages->bypassed, change->name, path, arena_of(pages))) {
         struct hm_site_effect *effect =
             hm_compared_sites_report(pages->sites, HM_SITE_EFFECT_BYPASSED, change->name, path);
@@ -345,10 +400,18 @@ static void check_bypass(struct pages *pages, const struct path_change *change)
 
 /* ---- subjects ---- */
 
+/* Why the pages at some backend paths are checked. */
+enum page_source {
+    PAGES_OF_SUBJECT, /* the subject's own clients or services change there */
+    PAGES_OF_OTHERS,  /* a route of the subject has moved, or another name has a boundary there */
+    PAGES_COVERED,    /* see hm_site_next_covered_path */
+};
+
 /* Checks every path of the subject to these backend paths, except those in `checked`, which may be
  * NULL. Returns true if a path is new or admits more clients. */
 static bool check_pages(struct pages *pages, const struct hm_compared_name *subject,
-                        const struct hm_text_map *backend_paths, const struct hm_text_map *checked)
+                        enum page_source source, const struct hm_text_map *backend_paths,
+                        const struct hm_text_map *checked)
 {
     HM_LOCAL(hm_buf, path);
     HM_LOCAL(hm_buf, spelling);
@@ -370,9 +433,14 @@ static bool check_pages(struct pages *pages, const struct hm_compared_name *subj
             change.after.path.backend_path = page->key;
             if (may_open_page(pages, &change)) {
                 may_open = true;
-                check_opening(pages, &change);
+                if (source == PAGES_COVERED) {
+                    check_uncovering(pages, &change);
+                } else {
+                    check_opening(pages, &change);
+                }
             }
-            if (!checked && spelling.size == path.size && may_restrict_page(pages, &change)) {
+            if (source == PAGES_OF_SUBJECT && spelling.size == path.size &&
+                may_restrict_page(pages, &change)) {
                 check_bypass(pages, &change);
             }
         }
@@ -412,9 +480,10 @@ static void check_subject(struct pages *pages, const struct hm_compared_name *su
         add_boundaries(pages, subject, HM_BEFORE, &own);
     }
     add_moved_routes(pages, subject, &moved);
-    if (check_pages(pages, subject, &own, NULL) || moved.count) {
-        (void)check_pages(pages, subject, &moved, &own);
-        (void)check_pages(pages, subject, find_old_boundaries(pages), &own);
+    if (check_pages(pages, subject, PAGES_OF_SUBJECT, &own, NULL) || moved.count) {
+        (void)check_pages(pages, subject, PAGES_OF_OTHERS, &moved, &own);
+        (void)check_pages(pages, subject, PAGES_OF_OTHERS, find_old_boundaries(pages), &own);
+        (void)check_pages(pages, subject, PAGES_COVERED, &pages->covered, NULL);
     }
 }
 
@@ -437,6 +506,7 @@ void hm_pages_compare(struct hm_compared_sites *sites, const struct hm_compared_
             harmless = pages.witness_count == witness_count ? subjects[i] : NULL;
         }
         hm_text_map_fini(&pages.boundaries);
+        hm_text_map_fini(&pages.covered);
         hm_text_map_fini(&pages.searches);
     }
 }

@@ -44,7 +44,8 @@ static int read_file(struct reading *reading, const char *path)
     HM_LOCAL(hm_conf_errors, errors);
     HM_LOCAL(hm_buf, text);
     int code = read_text(reading->cli, path, &text);
-    if (code == EXIT_OK && !hm_site_file_parse(reading->file, path, hm_buf_view(&text), &errors)) {
+    const char *name = strcmp(path, "-") == 0 ? "<stdin>" : path;
+    if (code == EXIT_OK && !hm_site_file_parse(reading->file, name, hm_buf_view(&text), &errors)) {
         HM_LOCAL(hm_buf, lines);
         hm_conf_errors_print(&errors, &lines);
         fputs(hm_buf_text(&lines), stderr);

@@ -373,15 +373,15 @@ static const struct hm_cli_command apply_command = {
     .help = "declare the sites in files",
     .doc =
         "Declare the sites in FILE, with their routes, allowlists, logins and options. FILE is "
-        "YAML "
-        "or JSON; - reads standard input. For a directory, the command reads the files *.yaml, "
-        "*.yml and *.json. The command prints the difference, and commits all "
-        "changes or none. Without --force, it refuses a change that takes a served name down, or "
-        "that opens a restricted page where the file omits `allow` or `login`.\vRun the command on "
-        "a "
-        "control node. It waits until every nginx "
-        "applies the change. After --timeout (at most 45s), it lists the nginx nodes that have "
-        "not applied the change, and fails; the change stays committed.",
+        "YAML or JSON; - reads standard input. For a directory, the command reads the files "
+        "*.yaml, *.yml and *.json. The command prints the difference, and commits all changes or "
+        "none.\vWithout --force, the command refuses to leave a name or route without instances, "
+        "or newly with only drained or stopped instances. It also refuses to open a restricted "
+        "path or page by omitting `allow` or `login`, and to delete a restricted site. For the "
+        "exceptions, see \"What commands refuse\" in `hivemind help sites`.\n\nRun the command "
+        "on a control node. It waits until every nginx applies the change. After --timeout (at "
+        "most 45s), it lists the nginx nodes that have not applied the change, and fails; the "
+        "change stays committed.",
     .example = "sites.yaml",
     .options = apply_options,
     .run = run_apply,

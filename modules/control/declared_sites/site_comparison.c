@@ -14,15 +14,19 @@ static bool is_redirect(const struct hm_name_rules *rules)
     return rules && rules->target.size;
 }
 
+static bool is_declared_site(const struct hm_name_rules *rules)
+{
+    return is_declared(rules) && !is_redirect(rules);
+}
+
 /* ---- instances ---- */
 
 /* Rule 6 takes precedence over rule 2, whose cure would give a preview the production instances. */
-static void explain_vacancy(const struct hm_compared_sites *sites, struct hm_site_effect *effect)
+static void explain_absence(const struct hm_compared_sites *sites, struct hm_site_effect *effect)
 {
     const struct hm_name_rules *rules = effect->after.rules;
-    bool is_login = effect->after.instance_count > 0;
-    const struct hm_name *name = effect->vacant_service =
-        is_login ? &effect->after.path.audience.login->service : effect->after.path.service;
+    const struct hm_name *name = effect->vacant_service;
+    bool is_login = name != effect->after.path.service;
     const struct hm_compared_service *service =
         hm_text_map_find(&sites->services, hm_name_bytes(name));
     const struct hm_destination destination =
@@ -31,7 +35,7 @@ static void explain_vacancy(const struct hm_compared_sites *sites, struct hm_sit
         const struct hm_instance_group *group = service->groups.entries[i].value;
         struct hm_instance_scope scope = group->scopes[HM_AFTER];
         unsigned missing = scope.required & ~destination.traits;
-        if (group->count == 0) {
+        if (group->tally.count == 0) {
             return;
         }
         scope.required = 0;
@@ -69,7 +73,39 @@ static bool introduces_service(const struct hm_site_location *location)
            !hm_name_equal(&route->service, &location->rules->site.service);
 }
 
-/* Reports an outage, or else a missing instance, for "/" or the prefix of a route. */
+/* A path is as ready as the worse of its service and its login service. */
+static enum hm_readiness rate_path(struct hm_compared_sites *sites, enum hm_compared_side side,
+                                   const struct hm_site_location *location)
+{
+    enum hm_readiness login = hm_compared_sites_rate_login(sites, side, location);
+    return hm_min(location->instances.readiness, login);
+}
+
+static void report_vacancy(struct hm_compared_sites *sites, enum hm_site_effect_kind kind,
+                           const struct hm_compared_name *name,
+                           const struct hm_site_location *after, enum hm_readiness readiness)
+{
+    struct hm_site_effect *effect = hm_compared_sites_report(sites, kind, name, after->path.path);
+    if (!effect) {
+        return;
+    }
+    effect->after = *after;
+    effect->vacant_service = after->instances.readiness == readiness
+                                 ? after->path.service
+                                 : &after->path.audience.login->service;
+    if (name->has_ended) {
+        effect->vacancy = HM_SITE_VACANCY_INTERNAL;
+    } else if (readiness == HM_READINESS_STARTING) {
+        effect->vacancy = HM_SITE_VACANCY_STARTING;
+    } else if (readiness == HM_READINESS_STOPPED) {
+        effect->vacancy = HM_SITE_VACANCY_STOPPED;
+    } else {
+        explain_absence(sites, effect);
+    }
+}
+
+/* Reports an outage, or else a warning, if no instance takes the clients of "/" or of the prefix of
+ * a route. */
 static void check_instances(struct hm_compared_sites *sites, const struct hm_compared_name *name,
                             struct hm_bytes path)
 {
@@ -77,29 +113,29 @@ static void check_instances(struct hm_compared_sites *sites, const struct hm_com
         hm_compared_sites_locate(sites, follow_redirect(sites, name, HM_BEFORE), HM_BEFORE, path);
     const struct hm_site_location after =
         hm_compared_sites_locate(sites, follow_redirect(sites, name, HM_AFTER), HM_AFTER, path);
-    if (after.instance_count && hm_compared_sites_can_log_in(sites, HM_AFTER, &after)) {
+    const enum hm_readiness readiness = rate_path(sites, HM_AFTER, &after);
+    if (readiness == HM_READINESS_SERVING) {
         return;
     }
     bool has_existed =
         before.rules && (hm_text_is(path, "/") || hm_site_route_at(&before.rules->site, path));
-    enum hm_site_effect_kind kind = HM_SITE_EFFECT_OUTAGE;
-    if (!has_existed || before.instance_count == 0 ||
-        !hm_compared_sites_can_log_in(sites, HM_BEFORE, &before)) {
-        const struct hm_name_rules *rules = name->rules[HM_AFTER];
-        bool is_first_path = after.instance_count ? hm_site_states_login(&after.rules->site, path)
-                                                  : introduces_service(&after);
-        if (!is_declared(rules) || is_redirect(rules) || !is_first_path) {
-            return;
-        }
-        kind = HM_SITE_EFFECT_NO_INSTANCE;
+    const enum hm_readiness old_readiness =
+        has_existed ? rate_path(sites, HM_BEFORE, &before) : HM_READINESS_ABSENT;
+    /* A pipeline must not fail because it is faster than the first health check. */
+    if (readiness < old_readiness && readiness != HM_READINESS_STARTING) {
+        report_vacancy(sites, HM_SITE_EFFECT_OUTAGE, name, &after, readiness);
+        return;
     }
-    struct hm_site_effect *effect = hm_compared_sites_report(sites, kind, name, path);
-    if (effect) {
-        effect->after = after;
-        explain_vacancy(sites, effect);
-        if (name->has_ended) {
-            effect->vacancy = HM_SITE_VACANCY_INTERNAL;
-        }
+    /* An edit during a drain changes nothing, but a missing service may be a typing error. */
+    if (readiness == old_readiness && readiness != HM_READINESS_ABSENT) {
+        return;
+    }
+    bool selects_service = after.instances.readiness == readiness
+                               ? introduces_service(&after)
+                               : hm_site_states_login(&after.rules->site, path);
+    /* Unless the path gets worse, the warning about its parent or its target suffices. */
+    if (readiness < old_readiness || (is_declared_site(name->rules[HM_AFTER]) && selects_service)) {
+        report_vacancy(sites, HM_SITE_EFFECT_NO_INSTANCE, name, &after, readiness);
     }
 }
 
@@ -136,7 +172,7 @@ static bool has_same_backend(const struct hm_site_location *a, const struct hm_s
     if (first || second) {
         return first && second && hm_bytes_equal(first->redirect, second->redirect);
     }
-    return hm_site_paths_share_page(&a->path, &b->path) && a->instance_count == b->instance_count;
+    return hm_site_paths_share_page(&a->path, &b->path) && a->instances.count == b->instances.count;
 }
 
 static void compare_path(struct hm_compared_sites *sites, const struct hm_compared_name *name,
@@ -203,10 +239,50 @@ static void list_differences(struct hm_compared_sites *sites, size_t subject_cou
     }
 }
 
+/* ---- restrictions that end ---- */
+
+/* Finds a path at which `target` admits more clients than the former site `name` has admitted.
+ * Returns false if there is none. */
+static bool find_wider_path(struct hm_compared_sites *sites, const struct hm_compared_name *name,
+                            const struct hm_compared_name *target, struct hm_buf *path)
+{
+    const struct hm_name_rules *sources[] = {name->rules[HM_BEFORE], target->rules[HM_AFTER]};
+    HM_EACH(sources, HM_COUNT(sources), rules) {
+        for (size_t cursor = 0; !hm_compared_sites_is_exhausted(sites) &&
+                                hm_site_next_path(&(*rules)->site, &cursor, path);) {
+            const struct hm_site_location before =
+                hm_compared_sites_locate(sites, name, HM_BEFORE, hm_buf_view(path));
+            const struct hm_site_location after =
+                hm_compared_sites_locate(sites, target, HM_AFTER, hm_buf_view(path));
+            if (!hm_compared_sites_includes(sites, &before, &after)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A restricted site may only be renamed: its name then redirects to a site that is as restricted.
+ * A wildcard cannot be renamed, because the names below it would lose its routes. */
 static void check_deletion(struct hm_compared_sites *sites, const struct hm_compared_name *name)
 {
-    if (hm_compared_name_loses_allowlist(name)) {
-        (void)hm_compared_sites_report(sites, HM_SITE_EFFECT_DELETED_ALLOWLIST, name, ROOT);
+    HM_LOCAL(hm_buf, wider);
+    if (!hm_compared_name_loses_allowlist(name)) {
+        return;
+    }
+    const struct hm_compared_name *target = follow_redirect(sites, name, HM_AFTER);
+    bool is_wildcard = hm_bytes_has_prefix(name->name, hm_bytes_of_text("*"));
+    bool is_renamed = target != name && target->rules[HM_AFTER] && !is_wildcard;
+    if (is_renamed && !find_wider_path(sites, name, target, &wider)) {
+        return;
+    }
+    struct hm_site_effect *effect =
+        hm_compared_sites_report(sites, HM_SITE_EFFECT_DELETED_ALLOWLIST, name, ROOT);
+    if (effect && is_renamed) {
+        struct hm_bytes path = hm_arena_copy(&sites->effects->arena, hm_buf_view(&wider));
+        effect->after = hm_compared_sites_locate(sites, target, HM_AFTER, path);
+        effect->other = hm_compared_sites_locate(sites, name, HM_BEFORE, path);
+        effect->other.instances = (struct hm_instance_tally){0};
     }
 }
 
@@ -222,17 +298,37 @@ static bool omits_login(const struct hm_site_declaration *before,
            !hm_site_login_equal(login, hm_site_find_login(after, path).login);
 }
 
-/* Returns true if the route stays without `allow`, and admits a client that the route denied. */
+/* Returns true if the pages of a removed route leave the site together with their allowlist: the
+ * path redirects, before or afterward, or its route to another service is removed too. */
+static bool are_pages_retired(const struct hm_site_location *before,
+                              const struct hm_site_location *after)
+{
+    if (before->path.is_redirected || after->path.is_redirected) {
+        return true;
+    }
+    const struct hm_declared_route *route = before->path.route;
+    if (!route || hm_site_route_at(&after->rules->site, route->prefix)) {
+        return false;
+    }
+    return !hm_name_equal(&route->service, &before->rules->site.service) &&
+           !hm_name_equal(&route->service, after->path.service);
+}
+
+/* Returns true if the prefix is left without `allow`, and admits a client that `old` denied. */
 static bool omits_allow(struct hm_compared_sites *sites, const struct hm_compared_name *name,
                         const struct hm_declared_route *old)
 {
-    const struct hm_declared_route *route =
-        hm_site_route_at(&name->rules[HM_AFTER]->site, old->prefix);
-    if (!route || !route->omits_allow || !hm_site_route_has_allowlist(old)) {
+    const struct hm_site_declaration *site = &name->rules[HM_AFTER]->site;
+    if (!hm_site_route_has_allowlist(old) || hm_site_states_audience(site, old->prefix)) {
         return false;
     }
+    const struct hm_site_location before =
+        hm_compared_sites_locate(sites, name, HM_BEFORE, old->prefix);
     const struct hm_site_location after =
         hm_compared_sites_locate(sites, name, HM_AFTER, old->prefix);
+    if (!hm_site_route_at(site, old->prefix) && are_pages_retired(&before, &after)) {
+        return false;
+    }
     return !hm_site_allow_includes(old->allow, after.path.audience.allow);
 }
 
@@ -241,7 +337,7 @@ static void check_omitted_keys(struct hm_compared_sites *sites, const struct hm_
                                struct hm_text_map *opened)
 {
     const struct hm_name_rules *before = name->rules[HM_BEFORE], *after = name->rules[HM_AFTER];
-    if (!is_declared(before) || is_redirect(before) || !is_declared(after) || is_redirect(after)) {
+    if (!is_declared_site(before) || !is_declared_site(after)) {
         return;
     }
     for (size_t i = 0; i <= before->site.routes_count; i++) {
@@ -256,7 +352,7 @@ static void check_omitted_keys(struct hm_compared_sites *sites, const struct hm_
             hm_compared_sites_report(sites, HM_SITE_EFFECT_SIDE_EFFECT, name, path);
         if (effect) {
             effect->other = effect->before;
-            effect->other.instance_count = 0;
+            effect->other.instances = (struct hm_instance_tally){0};
         }
     }
 }

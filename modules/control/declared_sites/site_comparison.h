@@ -10,7 +10,7 @@
 /* A *page* is a backend path of an instance, and can have several names and paths. */
 enum hm_site_effect_kind {
     /* These effects require --force: */
-    HM_SITE_EFFECT_OUTAGE,      /* the path loses its last instance */
+    HM_SITE_EFFECT_OUTAGE,      /* the path loses its last instance that takes clients */
     HM_SITE_EFFECT_SIDE_EFFECT, /* the path opens the page of `other`, and the file does not say so
                                  */
     HM_SITE_EFFECT_DELETED_ALLOWLIST, /* a site with an allowlist or a login is deleted */
@@ -18,7 +18,7 @@ enum hm_site_effect_kind {
     /* These effects are warnings: */
     HM_SITE_EFFECT_OPENED,      /* the path, or the page of `other`, gets more clients */
     HM_SITE_EFFECT_BYPASSED,    /* the path is newly restricted, but `other` opens its page */
-    HM_SITE_EFFECT_NO_INSTANCE, /* a changed site or its route has no instance */
+    HM_SITE_EFFECT_NO_INSTANCE, /* any other path on which no instance takes clients */
     /* Every difference, including those above: */
     HM_SITE_EFFECT_CHANGED,
     HM_SITE_EFFECT_KINDS,
@@ -32,28 +32,46 @@ static inline bool hm_site_effect_requires_force(enum hm_site_effect_kind kind)
     return kind <= HM_SITE_EFFECT_INCOMPLETE;
 }
 
-/* Why a path has no instance. */
+/* Why no instance takes the clients of a path. */
 enum hm_site_vacancy {
     HM_SITE_VACANCY_NO_INSTANCE, /* the service has none */
     HM_SITE_VACANCY_VHOSTS,      /* rule 1 */
     HM_SITE_VACANCY_UNDECLARED,  /* rule 2, or the rule tags of release 1.3 */
     HM_SITE_VACANCY_INTERNAL,    /* rule 6 */
+    HM_SITE_VACANCY_STOPPED,     /* HM_READINESS_STOPPED */
+    HM_SITE_VACANCY_STARTING,    /* HM_READINESS_STARTING */
+};
+
+/* The state of the best among some instances, worst first. Splits are ignored. */
+enum hm_readiness {
+    HM_READINESS_ABSENT,   /* there is no instance */
+    HM_READINESS_STOPPED,  /* the instance is drained, or its port has closed */
+    HM_READINESS_STARTING, /* its health check has not passed yet */
+    HM_READINESS_SERVING,  /* also if its check fails, because a last resort takes clients */
+};
+
+/* A zeroed struct stands for no instance. */
+struct hm_instance_tally {
+    size_t count;
+    enum hm_readiness readiness;
 };
 
 /* A path of a name, in one of the two states. */
 struct hm_site_location {
     const struct hm_name_rules *rules; /* NULL: the name does not exist; all else is then zero */
     struct hm_site_path path;
-    size_t instance_count; /* zero in hm_site_effect.other, and for a redirect */
+    struct hm_instance_tally instances; /* none in hm_site_effect.other, and for a redirect */
+    /* Only in hm_site_effect.other: a route sends the path to another backend than the page's. */
+    bool is_diverted;
 };
 
 struct hm_site_effect {
     enum hm_site_effect_kind kind;
     struct hm_bytes name; /* empty for HM_SITE_EFFECT_INCOMPLETE */
     struct hm_bytes path;
-    /* In an outage, `after` belongs to the target if the name redirects. */
+    /* In an outage or a deletion, `after` belongs to the target if the name redirects. */
     struct hm_site_location before, after;
-    struct hm_site_location other;
+    struct hm_site_location other; /* in a deletion: a path whose restriction that target lacks */
     /* For HM_SITE_EFFECT_OUTAGE and HM_SITE_EFFECT_NO_INSTANCE: */
     const struct hm_name *vacant_service; /* that of the path, or of its login */
     enum hm_site_vacancy vacancy;
@@ -71,7 +89,7 @@ struct hm_site_effects {
 
 typedef void hm_instance_visitor(void *context, const struct hm_service *instance);
 
-/* The registered instances, whatever their health. They must outlive the effects. */
+/* All registered instances, whatever their health. They must outlive the effects. */
 struct hm_instance_source {
     void (*visit)(const void *source, const struct hm_name *service, hm_instance_visitor *visitor,
                   void *context);

@@ -133,6 +133,16 @@ static void write_path(const struct hm_declared_route *route, struct hm_bytes ba
     }
 }
 
+/* Returns the route that selects the service for the parent of `prefix`, or NULL. */
+static const struct hm_declared_route *find_enclosing_route(const struct hm_site_declaration *site,
+                                                            struct hm_bytes prefix)
+{
+    do {
+        prefix.size--;
+    } while (prefix.size && prefix.data[prefix.size] != '/');
+    return hm_site_find_route(site, prefix);
+}
+
 /* A route restricts its prefix as written, as its own service sees the prefix, and as the service
  * of the enclosing route would see the prefix. */
 enum prefix_form { FORM_LITERAL, FORM_OWN, FORM_ENCLOSING, FORM_COUNT };
@@ -146,11 +156,7 @@ static struct hm_bytes spell_prefix(const struct hm_site_declaration *site, stru
     if (form == FORM_OWN) {
         return hm_site_backend_path(site, prefix);
     }
-    struct hm_bytes parent = prefix;
-    do {
-        parent.size--;
-    } while (parent.size && parent.data[parent.size] != '/');
-    const struct hm_declared_route *enclosing = hm_site_find_route(site, parent);
+    const struct hm_declared_route *enclosing = find_enclosing_route(site, prefix);
     size_t removed = enclosing && enclosing->strip ? enclosing->prefix.size : 0;
     return (struct hm_bytes){prefix.data + removed, prefix.size - removed};
 }
@@ -223,7 +229,46 @@ bool hm_site_next_path_to(const struct hm_site_declaration *site, const struct h
     return false;
 }
 
+static bool is_restricted_route_to_other(const struct hm_declared_route *route,
+                                         const struct hm_name *service)
+{
+    return route->service.size && !hm_name_equal(&route->service, service) &&
+           (hm_site_route_has_allowlist(route) || hm_site_options_login(&route->options));
+}
+
+bool hm_site_next_covered_path(const struct hm_site_declaration *site,
+                               const struct hm_name *service, size_t *cursor,
+                               struct hm_bytes *backend_path)
+{
+    while (*cursor < site->routes_count) {
+        const struct hm_declared_route *route = &site->routes[(*cursor)++];
+        if (is_restricted_route_to_other(route, service) &&
+            hm_name_equal(hm_site_service_of(site, find_enclosing_route(site, route->prefix)),
+                          service)) {
+            *backend_path = spell_prefix(site, route->prefix, FORM_ENCLOSING);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- what a declaration states ---- */
+
+bool hm_site_path_is_sign_in(const struct hm_site_declaration *site,
+                             const struct hm_site_path *path)
+{
+    const struct hm_declared_route *route = path->route;
+    if (!route || route->strip || route->prefix.size != path->path.size) {
+        return false;
+    }
+    const struct hm_site_login *login;
+    for (size_t cursor = 0; (login = hm_site_next_login(site, &cursor));) {
+        if (hm_name_equal(&login->service, &route->service)) {
+            return true;
+        }
+    }
+    return false;
+}
 
 const struct hm_declared_route *hm_site_route_at(const struct hm_site_declaration *site,
                                                  struct hm_bytes prefix)

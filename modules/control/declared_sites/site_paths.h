@@ -55,11 +55,23 @@ bool hm_site_path_is_boundary(const struct hm_site_declaration *site,
 bool hm_site_next_path(const struct hm_site_declaration *site, size_t *cursor, struct hm_buf *path);
 /* Iterates likewise over all paths that lead to `backend_path` of `service`. `spelling` receives
  * the request that reaches the backend. It is longer than `path` if a longer route diverts the
- * path: routes match literally, so that a spelling such as "/admin;" passes the route "/admin". */
+ * path: routes match literally, so that a spelling such as "/admin;" bypasses the route "/admin".
+ */
 bool hm_site_next_path_to(const struct hm_site_declaration *site, const struct hm_name *service,
                           struct hm_bytes backend_path, size_t *cursor, struct hm_buf *path,
                           struct hm_buf *spelling);
 
+/* Iterates likewise over the backend paths of `service` that a route with an allowlist or a login
+ * *covers*: the service would receive the route's prefix, but the route selects another service.
+ * `backend_path` points into the declaration. A path can occur more than once. */
+bool hm_site_next_covered_path(const struct hm_site_declaration *site,
+                               const struct hm_name *service, size_t *cursor,
+                               struct hm_bytes *backend_path);
+
+/* Returns true for the prefix of a *sign-in route*, which leads, without `strip`, to a login
+ * service of its site. */
+bool hm_site_path_is_sign_in(const struct hm_site_declaration *site,
+                             const struct hm_site_path *path);
 /* Returns the route with exactly this prefix, or NULL. */
 const struct hm_declared_route *hm_site_route_at(const struct hm_site_declaration *site,
                                                  struct hm_bytes prefix);

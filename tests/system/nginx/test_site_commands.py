@@ -52,11 +52,12 @@ def call_api(sites, token, method, path, body=None):
 
 
 @pytest.mark.parametrize("old, new, error", [
-    ("    allow: any\n", "", r":4:\d+: .*allow"),
+    ("    allow: any\n", "", r":4:\d+: this entry of 'sites' needs the key 'allow'"),
     ("allow: [private]}", "alow: [private]}", r":10:\d+: unknown key 'alow'"),
     ("allow: [private]}", "allow: []}", r":10:\d+: allow is empty"),
     ("allow: [private]}", "allow: }", r":10:\d+: allow is empty"),
     (", service: admin, allow: [private]", "", r":10:\d+: .*a route needs `service` or `allow`"),
+    ("service: admin, allow: [private]", "allow: any", r":10:\d+: .*also state its `service`"),
     ("service: admin,", "service: api, strip: true,", r":10:\d+: /api and /admin both have `strip`"),
     ("203.0.113.7", "203.0.113.7/24", r":14:22: allow: '203.0.113.7/24' is not a network"),
     ("203.0.113.7", "any", r":14:22: allow: 'any' is not a network"),
@@ -82,7 +83,7 @@ def test_the_schema_lists_the_required_fields():
 def test_file_from_standard_input_is_checked(tmp_path):
     done = subprocess.run([HIVEMIND, "site", "apply", "-", "--socket", tmp_path / "none"], input=EXAMPLE.replace("any", "every"),
                           capture_output=True, text=True, check=False)
-    assert 0 < done.returncode < 126 and "-:6:" in done.stderr, done
+    assert 0 < done.returncode < 126 and "<stdin>:6:" in done.stderr, done
 
 
 @pytest.mark.namespaces("net")
@@ -118,7 +119,7 @@ def test_apply_and_delete_work_as_documented():
 
         renamed = shop.replace(f"name: {SHOP}", "name: store.corp.internal").replace(WWW, SHOP)
         assert "with --prune" in apply_text(sites, renamed, code=1)
-        apply_text(sites, renamed, "--prune", "--force", "--yes")
+        apply_text(sites, renamed, "--prune", "--yes")
         sites.expect("308 http://store.corp.internal/", SHOP)
         apply_text(sites, shop, "--prune", "--force", "--yes")
 
@@ -163,7 +164,7 @@ def test_refusals_print_a_fix_that_works():
         assert f"error: {SHOP}/ loses its last instance" in apply_sites(shop.replace("service: shop", "service: sohp"), code=1)
         sites.expect("200 shop /", SHOP)
         announce(host, "shop", shop_port)
-        assert "redirects to" not in apply_sites(renamed, options=["--prune", "--dry-run"], code=1)
+        assert "redirects to" not in apply_sites(renamed, options=["--prune", "--dry-run"])
 
         second = f"name: {store}, service: shop, allow: any"
         line = re.search(rf"^error: {store}/admin .* this route: - (.*)$", apply_sites(second, code=1), re.M)[1]
@@ -252,8 +253,9 @@ def test_the_http_api_applies_sites_within_the_token_scope():
         assert status == 409 and "force" in report["error"], report
         assert [(effect["kind"], effect["severity"], effect["path"]) for effect in report["effects"]] == [
             ("deleted_allowlist", "requires_force", "/"), ("changed", "info", "/"), ("changed", "info", "/x")]
-        status, report = post(ADMIN_TOKEN, {**wiki, "routes": []}, dry_run=True)
-        assert (status, report["changes"][0]["opens"]) == (200, ["/x"]), report
+        for force, expected in (False, 409), (True, 200):
+            status, report = post(ADMIN_TOKEN, {**wiki, "routes": []}, dry_run=True, force=force)
+            assert (status, report["changes"][0]["opens"]) == (expected, ["/x"]), report
         assert call_api(sites, ADMIN_TOKEN, "DELETE", f"/sites/{WIKI}?force=true")[0] == 200
         assert list(list_sources(sites)) == [SHOP]
 

@@ -15,5 +15,8 @@ unit_tests += [
 ]
 
 if 'control' in module_dependency
-  unit_tests += [['site_comparison', files('test_site_comparison.c'), [module_dependency['control'], state, output]]]
+  unit_tests += [
+    ['site_comparison', files('test_site_comparison.c'), [module_dependency['control'], state, output]],
+    ['site_file', files('test_site_file.c'), [module_dependency['control'], state, output]],
+  ]
 endif

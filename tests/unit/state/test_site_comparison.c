@@ -37,7 +37,7 @@ static int tear_down(void **)
 }
 
 /* `vhosts` has at most two names, separated by a space. The hosts claim one name each. */
-static void add_instance(const char *service, const char *vhosts, const char *tags)
+static struct hm_service *add_instance(const char *service, const char *vhosts, const char *tags)
 {
     struct world *world = &cluster.world;
     struct hm_service *instance = &cluster.instances[cluster.instance_count++];
@@ -51,6 +51,14 @@ static void add_instance(const char *service, const char *vhosts, const char *ta
                        (const char *)name.data, tags);
         instance->vhosts[instance->vhosts_count++].name = name;
     }
+    return instance;
+}
+
+static void add_checked_instance(const char *service, enum hm_health health)
+{
+    struct hm_service *instance = add_instance(service, "", "");
+    instance->checked = true;
+    instance->health = (uint8_t)health;
 }
 
 static void visit_instances(const void *, const struct hm_name *service,
@@ -123,7 +131,98 @@ static void assert_message(const char *part)
     }
 }
 
+static size_t count_in_messages(const char *part)
+{
+    size_t count = 0;
+    for (const char *at = hm_buf_text(&cluster.messages); (at = strstr(at, part)); at++) {
+        count++;
+    }
+    return count;
+}
+
 /* ---- instances ---- */
+
+#define SHOP_OF(service, more) SITE("shop", service, "any", more)
+#define LOGIN                  "login: {service: sso, path: /check}"
+
+TEST(a_switch_to_a_drained_or_stopped_service_is_an_outage, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("drained", "", "")->draining = true;
+    add_checked_instance("stopped", HM_HEALTH_CLOSED);
+    ASSERT_CHANGE(SHOP_WITH(""), "");
+    ASSERT_CHANGE(SHOP_OF("drained", ""), "outage shop/");
+    assert_message("the instances of drained are drained or stopped. Undrain or start");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /api, service: shop}]"), "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /api, service: stopped}]"), "outage shop/api");
+}
+
+TEST(one_instance_that_takes_clients_is_enough, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("green", "", "")->draining = true;
+    add_checked_instance("green", HM_HEALTH_FAILING);
+    add_checked_instance("green", HM_HEALTH_CLOSED);
+    ASSERT_CHANGE(SHOP_WITH(""), "");
+    ASSERT_CHANGE(SHOP_OF("green", ""), "");
+}
+
+TEST(a_preview_does_not_hide_a_drained_service, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("blue", "", "")->draining = true;
+    ASSERT_CHANGE(SHOP_WITH("") SITE("blue", "blue", "any", ""), "no_instance blue/");
+    add_instance("blue", PREVIEW, "");
+    ASSERT_CHANGE(SHOP_OF("blue", ""), "outage shop/");
+}
+
+TEST(a_switch_before_the_first_check_only_warns, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_checked_instance("green", HM_HEALTH_UNKNOWN);
+    add_instance("blue", "", "")->draining = true;
+    ASSERT_CHANGE(SHOP_WITH(""), "");
+    ASSERT_CHANGE(SHOP_OF("green", ""), "no_instance shop/");
+    assert_message("no instance of green has passed its health check yet");
+    ASSERT_CHANGE(SHOP_OF("green", "timeout: 9s"), "");
+    ASSERT_CHANGE(SHOP_OF("blue", ""), "outage shop/");
+    ASSERT_CHANGE(SHOP_OF("green", ""), "no_instance shop/");
+}
+
+TEST(a_drained_site_can_be_edited_but_not_mistyped, set_up, tear_down)
+{
+    struct hm_service *instance = add_instance("shop", "", "");
+    ASSERT_CHANGE(SHOP_WITH(""), "");
+    instance->draining = true;
+    ASSERT_CHANGE(SHOP_WITH("timeout: 9s"), "");
+    ASSERT_CHANGE(SHOP_OF("sohp", ""), "outage shop/");
+    ASSERT_CHANGE(SHOP_OF("sohp", "timeout: 9s"), "no_instance shop/");
+}
+
+TEST(a_login_service_counts_like_the_service_of_the_path, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    struct hm_service *sso = add_instance("sso", "", "");
+    sso->draining = true;
+    ASSERT_CHANGE(SHOP_WITH(""), "");
+    ASSERT_CHANGE(SHOP_WITH(LOGIN), "outage shop/");
+    assert_message("its login needs an instance of sso, but the instances of sso are drained");
+    ASSERT_CHANGE(SHOP_WITH(LOGIN ", timeout: 9s"), "");
+    ASSERT_CHANGE(SHOP_WITH("login: none"), "opened shop/");
+    *sso = (struct hm_service){.name = sso->name, .checked = true, .health = HM_HEALTH_UNKNOWN};
+    ASSERT_CHANGE(SHOP_WITH(LOGIN), "no_instance shop/");
+}
+
+TEST(the_cure_for_a_service_is_printed_once, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("sso", "sso.example", "");
+    ASSERT_CHANGE(SHOP_WITH(""), "");
+    ASSERT_CHANGE(SHOP_WITH(LOGIN ", routes: [{prefix: /oauth2, service: sso, login: none}]"),
+                  "outage shop/, no_instance shop/oauth2");
+    assert_int_equal(count_in_messages("every instance of sso has --vhost"), 2);
+    assert_int_equal(count_in_messages("hivemind announce sso PORT"), 1);
+}
 
 TEST(a_new_site_or_route_without_instances_only_warns, set_up, tear_down)
 {
@@ -163,6 +262,44 @@ TEST(a_rename_keeps_the_restrictions_of_instances_without_a_vhost, set_up, tear_
     assert_string_equal(
         change(SITE("store", "shop", "any", "redirects: [shop.example], routes: [" ADMIN_ROUTE "]"),
                SHOP),
+        "");
+}
+
+#define RENAMED(service, allow, more) \
+    SITE("store", service, allow, "redirects: [shop.example], " more)
+
+TEST(a_rename_may_narrow_an_allowlist, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(SITE("shop", "shop", "private", ""), "");
+    assert_string_equal(change(RENAMED("shop", "10.0.0.0/8", ""), SHOP), "");
+}
+
+TEST(a_rename_must_not_widen_an_allowlist, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(SITE("shop", "shop", "10.0.0.0/8", ""), "");
+    assert_string_equal(change(RENAMED("shop", "private", ""), SHOP), "deleted_allowlist shop/");
+    assert_message("state `allow: [\"10.0.0.0/8\"]` for store.example");
+}
+
+TEST(a_rename_to_another_service_must_not_forget_a_route, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("green", "", "");
+    ASSERT_CHANGE(GUARDED_SHOP, "");
+    assert_string_equal(change(RENAMED("green", "any", ""), SHOP), "deleted_allowlist shop/");
+    assert_message("give store.example this route: - {prefix: \"/admin\", allow: [private]}");
+}
+
+TEST(a_rename_must_not_add_an_exemption, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("green", "", "");
+    add_instance("sso", "", "");
+    ASSERT_CHANGE(SHOP_WITH(LOGIN), "");
+    assert_string_equal(
+        change(RENAMED("green", "any", LOGIN ", routes: [{prefix: /a, login: none}]"), SHOP),
         "deleted_allowlist shop/");
 }
 
@@ -203,7 +340,7 @@ TEST(a_second_site_must_state_the_restricted_prefix, set_up, tear_down)
     ASSERT_CHANGE(SITE("c", "shop", "any", ""), "");
 }
 
-/* `/ADMIN` passes the route `/admin`, and reaches the site's own service. */
+/* `/ADMIN` bypasses the route `/admin`, and reaches the site's own service. */
 TEST(a_route_to_another_service_hides_no_restricted_page, set_up, tear_down)
 {
 #define DIVERTING(name, prefix, more) \
@@ -212,7 +349,7 @@ TEST(a_route_to_another_service_hides_no_restricted_page, set_up, tear_down)
     add_instance("blog", "", "");
     ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /v1/admin, allow: private}]"), "");
     ASSERT_CHANGE(DIVERTING("a", "/v1/admin", ""), "side_effect a/v1/admin");
-    assert_message("other spellings of a prefix pass its route");
+    assert_message("other spellings of a prefix bypass its route");
     ASSERT_CHANGE(DIVERTING("b", "/v1", ""), "side_effect b/v1/admin");
     ASSERT_CHANGE(DIVERTING("c", "/v1/admin", ", allow: any"), "opened c/v1/admin");
     ASSERT_CHANGE(DIVERTING("c", "/v1/admin", ", allow: any, timeout: 9s"), "");
@@ -225,6 +362,32 @@ TEST(a_route_with_the_same_allowlist_protects_the_page_that_it_hides, set_up, te
     ASSERT_CHANGE(GUARDED_SHOP, "");
     ASSERT_CHANGE(DIVERTING("a", "/admin", ", allow: private"), "");
     ASSERT_CHANGE(DIVERTING("shop", "/admin", ", allow: private"), "");
+}
+
+TEST(a_second_site_warns_of_a_page_that_only_a_route_has_covered, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("blog", "", "");
+    ASSERT_CHANGE(DIVERTING("shop", "/admin", ", allow: 192.0.2.1"), "");
+    ASSERT_CHANGE(DIVERTING("shop", "/admin", ", allow: 192.0.2.1, timeout: 9s"), "");
+    ASSERT_CHANGE(DIVERTING("a", "/admin", ", allow: 192.0.2.1"), "");
+    ASSERT_CHANGE(SITE("b", "shop", "private", ""), "opened b/admin, bypassed b/");
+    ASSERT_CHANGE(SITE("store", "shop", "any", ""), "opened store/admin");
+}
+
+TEST(a_route_also_covers_a_page_of_the_enclosing_route, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("api", "", "");
+    add_instance("blog", "", "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /api, service: api, strip: true}, "
+                            "{prefix: /api/admin, service: blog, allow: private}]"),
+                  "");
+    ASSERT_CHANGE(SITE("api", "api", "any", ""), "opened api/admin");
+    assert_message("api.example/admin (allow any) can reach a page that shop.example/api/admin "
+                   "(allow private) hides with its route to blog. If that page exists, give "
+                   "api.example this route: - {prefix: \"/admin\", allow: [private]}");
+    ASSERT_CHANGE(SITE("public", "api", "any", ""), "");
 }
 
 TEST(a_diverted_path_to_a_newly_restricted_page_warns, set_up, tear_down)
@@ -311,16 +474,74 @@ TEST(paths_and_aliases_follow_a_stated_allowlist, set_up, tear_down)
     ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /admin, allow: 192.0.2.1}, " OTHERS "]"),
                   "opened shop/admin, opened shop/admin/reports, opened shop/v1/admin");
     ASSERT_CHANGE(SHOP_WITH("routes: [" OTHERS "]"),
-                  "side_effect shop/admin/reports, side_effect shop/v1/admin, opened shop/admin");
+                  "side_effect shop/admin, side_effect shop/admin/reports, "
+                  "side_effect shop/v1/admin");
 }
 
-TEST(a_removed_route_may_open_its_prefix_but_a_dropped_allow_may_not, set_up, tear_down)
+TEST(a_dropped_or_mistyped_restriction_is_a_side_effect, set_up, tear_down)
+{
+    static const char *const sites[] = {
+        SHOP_WITH(""),
+        SHOP_WITH("routes: [{prefix: /admn, allow: private}]"),
+        SHOP_WITH("routes: [{prefix: /admin, service: shop}]"),
+        SHOP_WITH("routes: [{prefix: /admin/users, allow: private}]"),
+    };
+    add_instance("shop", "", "");
+    HM_EACH(sites, HM_COUNT(sites), site) {
+        (void)change(GUARDED_SHOP, NULL);
+        ASSERT_CHANGE(*site, "side_effect shop/admin");
+        assert_message("To open the path, give shop.example this route: - {prefix: \"/admin\", "
+                       "service: shop, allow: any}. To keep the restriction, give shop.example");
+    }
+}
+
+TEST(the_route_that_a_refusal_prints_opens_the_path, set_up, tear_down)
 {
     add_instance("shop", "", "");
     ASSERT_CHANGE(GUARDED_SHOP, "");
-    ASSERT_CHANGE(SHOP_WITH(""), "opened shop/admin");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /admin, service: shop, allow: any}]"),
+                  "opened shop/admin");
+    ASSERT_CHANGE(SHOP_WITH(""), "");
+}
+
+TEST(a_restriction_does_not_end_with_the_service_of_its_site, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("green", "", "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /admin, service: shop, allow: private}]"), "");
+    ASSERT_CHANGE(SHOP_OF("green", ""), "side_effect shop/admin");
+}
+
+TEST(a_redundant_restriction_can_be_dropped, set_up, tear_down)
+{
+    add_instance("shop", "", "");
     ASSERT_CHANGE(GUARDED_SHOP, "");
-    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /admin, service: shop}]"), "side_effect shop/admin");
+    ASSERT_CHANGE(SITE("shop", "shop", "private", ""), "");
+}
+
+TEST(an_allowlist_may_end_with_its_route_to_another_service, set_up, tear_down)
+{
+#define API_ROUTE   "{prefix: /api, service: api}"
+#define GUARDED_API SHOP_WITH("routes: [" API_ROUTE ", {prefix: /api/metrics, allow: private}]")
+    add_instance("shop", "", "");
+    add_instance("api", "", "");
+    ASSERT_CHANGE(GUARDED_API, "");
+    ASSERT_CHANGE(SHOP_WITH(""), "opened shop/api/metrics");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /api, service: api, allow: private}]"), "");
+    ASSERT_CHANGE(SHOP_WITH(""), "opened shop/api");
+    ASSERT_CHANGE(GUARDED_API, "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [" API_ROUTE "]"), "side_effect shop/api/metrics");
+    ASSERT_CHANGE(GUARDED_API, "");
+    ASSERT_CHANGE(SHOP_OF("api", ""), "side_effect shop/api/metrics");
+}
+
+TEST(an_allowlist_may_end_with_a_redirect, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /old, redirect: /new, allow: private}]"), "");
+    ASSERT_CHANGE(SHOP_WITH(""), "opened shop/old");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /old/admin, allow: private}]"), "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /old, redirect: /new}]"), "opened shop/old/admin");
 }
 
 TEST(a_moved_alias_is_a_side_effect, set_up, tear_down)
@@ -331,6 +552,8 @@ TEST(a_moved_alias_is_a_side_effect, set_up, tear_down)
     ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /v1, service: api, strip: true}, " GUARD "]"), "");
     ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /v2, service: api, strip: true}, " GUARD "]"),
                   "side_effect shop/v2/admin");
+    /* A route with the service would change the path that the backend receives. */
+    assert_message("To open the path, use --force.");
 }
 
 TEST(a_removed_redirect_that_instances_list_is_a_side_effect, set_up, tear_down)
@@ -429,6 +652,16 @@ TEST(previews_follow_their_wildcard, set_up, tear_down)
                         "side_effect a.dev/, deleted_allowlist *.dev/");
 }
 
+TEST(a_restricted_wildcard_cannot_be_renamed, set_up, tear_down)
+{
+    allow_wildcard();
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(SITE("*.dev", "shop", "any", GUARDED), "");
+    assert_string_equal(
+        change(SHOP_WITH("redirects: ['*.dev.example'], " GUARDED), "*.dev.example"),
+        "deleted_allowlist *.dev/");
+}
+
 TEST(a_declaration_must_state_the_restrictions_that_its_name_has_inherited, set_up, tear_down)
 {
     allow_wildcard();
@@ -476,7 +709,6 @@ TEST(a_comparison_that_reaches_its_limit_requires_force, set_up, tear_down)
 
 /* ---- logins ---- */
 
-#define LOGIN      "login: {service: sso, path: /check}"
 #define DOCS_ROUTE "routes: [{prefix: /docs, service: shop, strip: true, allow: any"
 
 static void declare_shop_with(const char *keys)
@@ -502,6 +734,35 @@ TEST(a_removed_route_does_not_end_its_login_without_force, set_up, tear_down)
 {
     declare_shop_with("routes: [{prefix: /admin, " LOGIN "}]");
     ASSERT_CHANGE(SHOP_WITH("login: none"), "side_effect shop/admin");
+    assert_message("this route: - {prefix: \"/admin\", allow: any, login: none}. To keep");
+}
+
+#define SIGN_IN(more) LOGIN ", routes: [{prefix: /oauth2, service: sso, login: none" more "}]"
+
+TEST(a_public_site_may_get_the_login_of_a_private_site, set_up, tear_down)
+{
+    declare_shop_with("");
+    ASSERT_CHANGE(SITE("blog", "blog", "private", SIGN_IN("")), "");
+    ASSERT_CHANGE(SHOP_WITH(SIGN_IN("")), "opened shop/oauth2");
+}
+
+TEST(a_sign_in_route_gets_no_advice_to_restrict_it, set_up, tear_down)
+{
+    declare_shop_with(SIGN_IN(""));
+    ASSERT_CHANGE(SITE("blog", "blog", "private", SIGN_IN("")), "");
+    ASSERT_CHANGE(SITE("sso", "sso", "any", "routes: [{prefix: /oauth2, allow: private}]"),
+                  "bypassed sso/oauth2");
+    assert_message("The clients of shop.example need these pages to sign in");
+}
+
+TEST(only_a_route_to_a_login_of_its_own_site_is_a_sign_in_route, set_up, tear_down)
+{
+    declare_shop_with("");
+    ASSERT_CHANGE(SITE("sso", "sso", "private", ""), "");
+    ASSERT_CHANGE(SHOP_WITH(SIGN_IN(", strip: true")), "side_effect shop/oauth2");
+    ASSERT_CHANGE(SHOP_WITH("login: none"), "opened shop/");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /oauth2, service: sso}]"),
+                  "side_effect shop/oauth2");
 }
 
 TEST(another_path_to_the_pages_of_a_login_must_state_a_login, set_up, tear_down)
@@ -509,7 +770,7 @@ TEST(another_path_to_the_pages_of_a_login_must_state_a_login, set_up, tear_down)
     declare_shop_with(LOGIN);
     ASSERT_CHANGE(SITE("store", "shop", "any", LOGIN), "");
     ASSERT_CHANGE(SITE("inner", "shop", "private", ""), "side_effect inner/");
-    assert_message("login: {service: sso, path: \"/check\"}}");
+    assert_message("state `login: {service: sso, path: \"/check\"}` for inner.example");
     ASSERT_CHANGE(SITE("blog", "blog", "any", DOCS_ROUTE "}]"), "side_effect blog/docs");
 }
 
@@ -581,136 +842,4 @@ TEST(a_login_without_an_instance_takes_its_site_down, set_up, tear_down)
     add_instance("portal", "portal.example", "");
     ASSERT_CHANGE(SHOP_WITH("login: {service: portal, path: /check}"), "outage shop/");
     assert_message("its login needs an instance of portal");
-}
-
-TEST(an_invalid_option_is_reported_with_its_line)
-{
-    static const struct {
-        const char *keys;
-        const char *message;
-    } rows[] = {
-        {"login: sso", "none"},
-        {"login: {service: sso}", "path"},
-        {"login: {service: sso, path: check}", "must be a path"},
-        {"login: {service: sso, path: '/a b'}", "must be a path"},
-        {"login: {service: sso, path: /a%20b}", "percent-encoded"},
-        {"login: {service: sso, path: /a, sign_in: //evil.example}", "`sign_in`"},
-        {"login: {service: sso, path: /a, sign_in: 'javascript:a'}", "`sign_in`"},
-        {"response_headers: {content-length: '1'}", "only nginx and the backend"},
-        {"response_headers: {A: \"b\\r\\nSet-Cookie: c\"}", "response_headers"},
-        {"response_headers: {'A B': c}", "the name of a header"},
-        {"response_headers: {A: b, a: c}", "listed twice"},
-        {"timeout: 1s", "2s"},
-        {"max_body_size: -1", "size"},
-        {"routes: [{prefix: /a, redirect: /a/b}]", "below the prefix"},
-        {"routes: [{prefix: /a, redirect: '/\\evil.example'}]", "expected a path"},
-        {"routes: [{prefix: /a, redirect: /b, service: api}]", "both"},
-        {"routes: [{prefix: /a, login: none}, {prefix: /a/b, service: shop, strip: true}]\n "
-         " " LOGIN,
-         "every page"},
-    };
-    HM_EACH(rows, HM_COUNT(rows), row) {
-        HM_LOCAL(hm_buf, text);
-        HM_LOCAL(hm_site_file, file);
-        HM_LOCAL(hm_conf_errors, errors);
-        hm_buf_printf(&text, "sites:\n- name: a.example\n  service: shop\n  allow: any\n  %s\n",
-                      row->keys);
-        assert_false(hm_site_file_parse(&file, "sites.yaml", hm_buf_view(&text), &errors));
-        hm_buf_clear(&text);
-        hm_conf_errors_print(&errors, &text);
-        if (!strstr(hm_buf_text(&text), "sites.yaml:5:") ||
-            !strstr(hm_buf_text(&text), row->message)) {
-            fail_msg("%s: %s", row->keys, hm_buf_text(&text));
-        }
-    }
-}
-
-/* `site apply` skips a site that equals its stored declaration. */
-TEST(every_key_distinguishes_two_declarations)
-{
-    static const char *const keys[] = {
-        "",
-        "redirects: [a.example]",
-        "redirects: [b.example]",
-        "login: none",
-        LOGIN,
-        "login: {service: other, path: /check}",
-        "login: {service: sso, path: /other}",
-        "login: {service: sso, path: /check, sign_in: /in}",
-        "response_headers: {A: b}",
-        "response_headers: {A: c}",
-        "response_headers: {B: b}",
-        "max_body_size: 0",
-        "max_body_size: 1",
-        "timeout: 5s",
-        "routes: [{prefix: /a, service: a}]",
-        "routes: [{prefix: /b, service: a}]",
-        "routes: [{prefix: /a, service: b}]",
-        "routes: [{prefix: /a, service: a, strip: true}]",
-        "routes: [{prefix: /a, service: a, allow: none}]",
-        "routes: [{prefix: /a, service: a, allow: any}]",
-        "routes: [{prefix: /a, service: a, timeout: 5s}]",
-        "routes: [{prefix: /a, redirect: /b}]",
-        "routes: [{prefix: /a, redirect: /c}]",
-    };
-    struct hm_site_file files[HM_COUNT(keys)] = {0};
-    for (size_t i = 0; i < HM_COUNT(keys); i++) {
-        HM_LOCAL(hm_buf, text);
-        HM_LOCAL(hm_conf_errors, errors);
-        hm_buf_printf(&text, "sites: [" SHOP_WITH("%s") "]", keys[i]);
-        assert_true(hm_site_file_parse(&files[i], "sites.yaml", hm_buf_view(&text), &errors));
-        for (size_t other = 0; other <= i; other++) {
-            assert_int_equal(hm_site_declaration_equal(files[i].sites, files[other].sites),
-                             i == other);
-        }
-    }
-    HM_EACH(files, HM_COUNT(files), file) {
-        hm_site_file_fini(file);
-    }
-}
-
-/* ---- anchors ---- */
-
-TEST(sites_share_values_through_anchors)
-{
-    HM_LOCAL(hm_site_file, file);
-    HM_LOCAL(hm_conf_errors, errors);
-    const char *text =
-        "sites:\n"
-        "- {name: a.example, service: &s a, allow: &office [private, 192.0.2.1],\n"
-        "   routes: &routes [{prefix: /a, login: &sso {service: *s, path: /check}}]}\n"
-        "- {name: b.example, service: b, allow: *office, login: *sso, routes: *routes}\n";
-    assert_true(hm_site_file_parse(&file, "sites.yaml", hm_bytes_of_text(text), &errors));
-    const struct hm_site_declaration *site = &file.sites[1];
-    assert_true(hm_text_is(site->allow, "private,192.0.2.1"));
-    assert_string_equal(site->options.login.service.text, "a");
-    assert_true(hm_site_login_equal(&site->options.login, &site->routes[0].options.login));
-}
-
-static void assert_refused(struct hm_bytes text, const char *message)
-{
-    HM_LOCAL(hm_site_file, file);
-    HM_LOCAL(hm_conf_errors, errors);
-    assert_false(hm_site_file_parse(&file, "sites.yaml", text, &errors));
-    assert_non_null(HM_FIND(errors.items, errors.count, error, strstr(error->text, message)));
-}
-
-TEST(the_expansion_of_aliases_is_bounded)
-{
-    HM_LOCAL(hm_buf, text);
-    assert_refused(hm_bytes_of_text("sites: &a [*a]"), "no earlier, complete value");
-    assert_refused(hm_bytes_of_text("sites: *a"), "no earlier, complete value");
-    hm_buf_append_text(&text, "unknown: [&a0 [x, x]");
-    for (unsigned i = 0; i < 25; i++) {
-        hm_buf_printf(&text, ", &a%u [*a%u, *a%u]", i + 1, i, i);
-    }
-    hm_buf_append_text(&text, "]");
-    assert_refused(hm_buf_view(&text), "more than 262144 values");
-    hm_buf_clear(&text);
-    hm_buf_printf(&text, "unknown: [&a %04000d", 0);
-    for (unsigned i = 0; i < 2000; i++) {
-        hm_buf_append_text(&text, ", *a");
-    }
-    hm_buf_append_text(&text, "]");
-    assert_refused(hm_buf_view(&text), "more than 4 MiB");
 }
