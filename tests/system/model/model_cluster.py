@@ -284,7 +284,11 @@ class LiveCluster:
         """Returns the finished process."""
         if step.verb == "site-delete":
             return self.control.cli("site delete", *step.words, *options, "--timeout=20s")
-        text = format_site_file([step.declaration()]) if step.verb == "site-apply" else self.control.cli("site export").stdout
+        declarations = [step.declaration()] if step.verb == "site-apply" else []
+        if step.options.prune:
+            declarations += [site for site in self.export_sites() if site.name not in (step.words[0], step.options.prune)]
+            options += ("--prune", "--yes")
+        text = format_site_file(declarations) if declarations else self.control.cli("site export").stdout
         (self.dir / "sites.yaml").write_text(text)
         return self.control.cli("site apply", self.dir / "sites.yaml", "--take-over", *options, "--timeout=20s")
 

@@ -137,10 +137,11 @@ class Committed:
         if site in self.owners:
             self.owners[site] = service
 
-    def change_declaration(self, name, declaration):
-        """None deletes the site. The change also grants and releases the claims that depend on an allowlist."""
+    def change_declaration(self, name, declaration, pruned=None):
+        """None deletes the site, and `pruned` names a further site to delete. The change also grants and releases the claims
+        that depend on an allowlist."""
         held = {site for site in self.owners if site in self.declared or self.announcers(site)}
-        self.declared = {site: old for site, old in self.declared.items() if old.name != name}
+        self.declared = {site: old for site, old in self.declared.items() if old.name not in (name, pruned)}
         for site in declaration.sites if declaration else ():
             self.release(site)
             self.declared[site], self.owners[site] = declaration, declaration.service

@@ -26,6 +26,7 @@ import model_exemptions as exemptions
 import model_reports as reports
 from model_balancing import Pool, dns_instances
 from model_names import BROKEN_PAGE, CLIENTS, DOMAINS, NGINX_ADDRESSES, SERVICES, ZONE, address_of, domain_of, matching_sites
+from model_refusals import list_warned_paths
 from model_routing import Request
 from model_site_file import normalize
 
@@ -449,6 +450,13 @@ def check_opening_is_named(run):
                    f"{request} was denied, and now gets {response}, but the command printed: {command_output(run)}")
 
 
+def check_site_warnings(run):
+    if run.step.verb != "site-apply" or run.step.is_refused:
+        return
+    for path in list_warned_paths(run.previous_router.state, run.state, run.step.declaration()):
+        ensure(f"warning: {path} " in command_output(run), f"no warning names {path}: {command_output(run)}")
+
+
 def check_proxies_agree(run):
     def summarize(response):
         return response.status, response.cookie.partition("=")[0], *map(response.headers.get, ("location", "x-scheme", "x-path"))
@@ -468,7 +476,8 @@ SETTLED_REPORTS = {"served": check_served, "availability": check_availability, "
 SETTLED_TRAFFIC = {"responses": check_responses, "proxies-agree": check_proxies_agree, "shares": check_shares,
                    "sessions": check_sessions, "counted-service": check_counted_service, "like-1.3": check_routing_of_release_1_3}
 AFTER_CHANGE = {"outage-is-named": check_outage_is_named, "losses": check_losses}
-AFTER_STEP = {"no-false-alert": check_no_false_alert, "opening-is-named": check_opening_is_named, "export": check_export}
+AFTER_STEP = {"no-false-alert": check_no_false_alert, "opening-is-named": check_opening_is_named, "export": check_export,
+              "site-warnings": check_site_warnings}
 AFTER_COMMAND = {"exit-code": check_exit_code}
 AFTER_REFUSAL = {"refusal": check_refusal}
 BROKEN_REQUEST = {"broken-page": check_broken_page}

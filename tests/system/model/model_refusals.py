@@ -3,15 +3,16 @@
 import typing
 
 from model_balancing import Pool
-from model_names import DOMAINS, GUEST, INTERNET, LOGIN_SERVICE, OFFICE, domain_of, matching_sites
+from model_names import DOMAINS, GUEST, INTERNET, LOGIN_SERVICE, OFFICE, WILDCARD, domain_of, matching_sites
 from model_routing import (Router, backend_path, canonical_spelling, find_entry, find_option, find_redirect, find_route, find_service,
                            guarding_routes, has_prefix, is_on_allowlists, needed_logins, route_allowlists)
 from model_rules import NOBODY, Registration, get_option, login_of
 
 # Any two different allowlists of the test differ in one of these addresses.
 ADDRESSES = (OFFICE, GUEST, "10.0.0.1", INTERNET, "198.51.100.1")
-# One page below each prefix that the test uses.
-PAGES = ("/page", "/admin/page", "/admin/help/page", "/v1/page", "/v1/admin/page")
+# One page below each prefix that the test uses, also after `strip`.
+PAGES = ("/page", "/admin/page", "/admin/help/page", "/help/page", "/v1/page", "/v1/admin/page")
+STOPPED = ("draining", "closed")  # conditions of instances
 
 
 class Way(typing.NamedTuple):
@@ -62,27 +63,51 @@ def omits_login(old, new):
                for entry in old.entries)
 
 
-def list_entries(state, needs_login_service):
+def list_entries(state, needs_login_service, ignored=()):
     """Returns {(site, prefix): its instances}. The prefix of the site itself is empty, and a redirect has its target's instances.
-    With `needs_login_service`, a path whose login has no instance has no instances itself. Otherwise the login is an entry."""
+    With `needs_login_service`, a path whose login has no instance has no instances itself. Otherwise the login is an entry.
+    Instances with one of the `ignored` conditions do not count."""
+    def list_instances(service, site):
+        return [instance for instance in Pool(state, service, site).instances if state.condition(instance) not in ignored]
+
     entries = {}
     for site, service in state.committed.owners.items():
         rules = state.committed.rules_of(site)
-        entries[site, ""] = Pool(state, service, state.committed.redirect_target(site) or site).instances
-        entries.update({(site, route.prefix): Pool(state, find_service(rules, route.prefix), site).instances for route in rules.routes})
-        if needs_login_service and not Pool(state, LOGIN_SERVICE, site).instances:
+        entries[site, ""] = list_instances(service, state.committed.redirect_target(site) or site)
+        entries.update({(site, route.prefix): list_instances(find_service(rules, route.prefix), site) for route in rules.routes})
+        if needs_login_service and not list_instances(LOGIN_SERVICE, site):
             entries.update({(site, entry.prefix): [] for entry in rules.entries if needed_logins(rules, entry.prefix)})
         if not needs_login_service and rules.has_login:
-            entries[site, LOGIN_SERVICE] = Pool(state, LOGIN_SERVICE, site).instances
+            entries[site, LOGIN_SERVICE] = list_instances(LOGIN_SERVICE, site)
     return entries
 
 
-def emptied_entries(before, after, needs_login_service=True):
+def emptied_entries(before, after, needs_login_service=True, ignored=()):
     """A declared name or a route that the change removes is no loss. An undeclared name that ends with its claim is a loss."""
-    remaining = {(site, prefix): instances for (site, prefix), instances in list_entries(after, needs_login_service).items()
+    remaining = {(site, prefix): instances for (site, prefix), instances in list_entries(after, needs_login_service, ignored).items()
                  if not any(route.prefix == prefix and get_option(route, "redirect") for route in after.committed.rules_of(site).routes)}
     remaining.update({(site, ""): [] for site in before.committed.undeclared(before.committed.owners) if site not in after.committed.owners})
-    return [entry for entry, instances in list_entries(before, needs_login_service).items() if instances and remaining.get(entry) == []]
+    return [entry for entry, instances in list_entries(before, needs_login_service, ignored).items()
+            if instances and remaining.get(entry) == []]
+
+
+def list_idle_entries(before, after, conditions):
+    """Returns the entries that newly have only instances with these conditions. Instances can still list a deleted name."""
+    deleted = before.committed.declared.keys() - after.committed.declared.keys()
+    return [(site, prefix) for site, prefix in emptied_entries(before, after, ignored=conditions) if site not in deleted]
+
+
+def is_outage(before, after):
+    return emptied_entries(before, after) or list_idle_entries(before, after, STOPPED)
+
+
+def is_renamed(before, after, old):
+    """Whether the name of a deleted site redirects to a site that is as restricted."""
+    target = after.committed.redirect_target(old.name)
+    if not target or old.name == WILDCARD:
+        return False
+    paths = {*list_paths(old), *list_paths(after.committed.declared[target])}
+    return all(find_way(before, old.name, path).includes(find_way(after, target, path)) for path in paths)
 
 
 def is_announcement_refused(before, after, instance):
@@ -104,8 +129,13 @@ def find_way(state, site, path):
 
 
 def list_spellings(path):
-    """Returns the path with a parameter after each directory in turn. Such a spelling passes the routes of that directory."""
+    """Returns the path with a parameter after each directory in turn. Such a spelling bypasses the routes of that directory."""
     return [f"{path[:at]};x{path[at:]}" for at in range(1, len(path)) if path[at] == "/"]
+
+
+def list_paths(rules):
+    """Returns all pages and their aliases."""
+    return {*PAGES, *(route.prefix + page for route in rules.routes if route.strip for page in PAGES)}
 
 
 def list_ways(state):
@@ -115,9 +145,7 @@ def list_ways(state):
         site = router.site_of(domain)
         if not site or state.committed.redirect_target(site):
             continue
-        rules = state.committed.rules_of(site)
-        aliases = {route.prefix + page for route in rules.routes if route.strip for page in PAGES}
-        ways.update({(domain, path): find_way(state, site, path) for path in {*PAGES, *aliases}})
+        ways.update({(domain, path): find_way(state, site, path) for path in list_paths(state.committed.rules_of(site))})
     return ways
 
 
@@ -135,7 +163,7 @@ class Comparison:
 
     def is_side_effect(self, domain, path, way):
         """A client reaches a page of an instance for the first time, on a way for which the file cannot have stated that."""
-        if self.is_below_removed_route(domain, path) or way.is_redirected:
+        if self.is_below_removed_route(domain, path) or way.is_redirected or self.is_sign_in(domain, path):
             return False
         old_way = self.old_ways.get((domain, path))
         for key in way.instances:
@@ -177,11 +205,44 @@ class Comparison:
                     for state, site in zip((self.before, self.after), sites))
         return any(has_prefix(path, prefix) for prefix in old - new)
 
+    def is_sign_in(self, domain, path):
+        rules = self.after.committed.rules_of(Router(self.after).site_of(domain))
+        route = find_route(rules.routes, path)
+        return rules.has_login and route and route.target == LOGIN_SERVICE and not route.strip
+
+    def is_retired(self, old, prefix):
+        """Whether a route is removed together with the redirect of its path, or with the route of its path to another service."""
+        prefixes = {route.prefix for route in self.declaration.routes}
+        if prefix in prefixes:
+            return False
+        if find_redirect(old, prefix) or find_redirect(self.declaration, prefix):
+            return True
+        route = find_route(old.routes, prefix)
+        return route and route.prefix not in prefixes and route.target not in (old.service, find_service(self.declaration, prefix))
+
     def omits_allow(self, old):
-        """Whether a route of the earlier declaration stays without `allow`, and admits a client that the route has denied."""
-        omitting = {route.prefix for route in self.declaration.routes if route.allowlist is None}
-        return any(not is_on_allowlists(client, [route.allowlist]) for route in old.routes if route.allowlist and route.prefix in omitting
+        """Whether a prefix of the earlier declaration is left without `allow`, and admits a client that its route has denied."""
+        stated = {route.prefix for route in self.declaration.routes if route.allowlist is not None}
+        return any(not is_on_allowlists(client, [route.allowlist])
+                   for route in old.routes if route.allowlist and route.prefix not in stated and not self.is_retired(old, route.prefix)
                    for client in self.new_ways[domain_of(old.name), route.prefix + PAGES[0]].clients)
+
+    def list_uncovered_paths(self):
+        """Returns (domain, path) for each way of a new name to a page that only restricted routes to another service have covered."""
+        def is_covered(way, key):
+            if any(old.has_same_page(way) and key in old.instances for old in self.old_ways.values()):
+                return False
+            for (domain, path), old in self.old_ways.items():
+                if path == PAGES[0] and key in old.instances:
+                    rules = self.before.committed.rules_of(Router(self.before).site_of(domain))
+                    if any(route.target and route.allowlist and way.page == route.prefix + PAGES[0]
+                           and find_service(rules, route.prefix.rpartition("/")[0]) == way.service for route in rules.routes):
+                        return True
+            return False
+
+        return [(domain, path) for (domain, path), way in self.new_ways.items()
+                if (domain, path) not in self.old_ways and way.clients == set(ADDRESSES) and not way.logins
+                and any(is_covered(way, key) for key in way.instances)]
 
     def was_only_hidden(self, way, key):
         """Whether a name has admitted the clients to a parent of the page, but a route has led the page's own path elsewhere."""
@@ -202,7 +263,7 @@ class Comparison:
         return not rules.allowlist
 
     def list_diverted_openings(self):
-        """Returns (domain, path, Way) for each spelling that passes a route, and so newly reaches a restricted page."""
+        """Returns (domain, path, Way) for each spelling that bypasses a route, and so newly reaches a restricted page."""
         openings = []
         for (domain, path), literal in self.new_ways.items():
             old_site, site = (Router(state).site_of(domain) for state in (self.before, self.after))
@@ -220,6 +281,8 @@ class Comparison:
         others = [old for old in self.old_ways.values() if old.has_same_page(way)]
         if all(old.includes(way) for old in others) or way.continues(old_way) and old_way.includes(way):
             return True
+        if self.is_sign_in(domain, path) and not any(old.logins for old in others):
+            return True
         if not way.continues(old_way) or not self.is_in_file(domain) or way.page != path:
             return False
         return all(old.logins <= way.logins for old in others) or self.restates_login(domain, path)
@@ -229,7 +292,11 @@ def permitted_refusals(before, after, name, declaration):
     """Returns the permitted answers to the question whether a site command needs --force. Both answers are permitted for a
     change that opens a page, but is neither one of the manual's examples of a side effect nor stated in place."""
     old = before.committed.declared.get(name)
-    if emptied_entries(before, after) or old and (omits_login(old, declaration) if declaration else is_restricted(old)):
+    deleted = [site for key, site in before.committed.declared.items() if key == site.name
+               and (key not in after.committed.declared or after.committed.redirect_target(key))]
+    if is_outage(before, after) or any(is_restricted(site) and not is_renamed(before, after, site) for site in deleted):
+        return {True}
+    if old and declaration and omits_login(old, declaration):
         return {True}
     comparison = Comparison(before, after, declaration)
     if old and declaration and comparison.omits_allow(old):
@@ -241,3 +308,12 @@ def permitted_refusals(before, after, name, declaration):
     if any((domain, path) not in comparison.old_ways and comparison.is_side_effect(domain, path, way) for domain, path, way in diverted):
         return {True}
     return {False} if not diverted and all(comparison.is_harmless(*way) for way in ways) else {False, True}
+
+
+def list_warned_paths(before, after, declaration):
+    """Returns the names with a prefix that a site command must mention in a warning or an error."""
+    pending = list_idle_entries(before, after, (*STOPPED, "waiting"))
+    uncovered = Comparison(before, after, declaration).list_uncovered_paths()
+    router = Router(after)
+    return {*(site + (prefix or "/") for site, prefix in pending if not after.committed.redirect_target(site)),
+            *(router.site_of(domain) + path.removesuffix(PAGES[0]) for domain, path in uncovered)}

@@ -10,7 +10,7 @@
     HOST: consul-register SERVICE PORT --check CHECK [--tag TAG]..
     c1: hivemind split|forget ARGUMENT..
     c1: hivemind announce SERVICE 0 --vhost SITE --take-over
-    c1: site-apply SITE SERVICE [--allow NETWORK].. [--redirect NAME].. [--option KEY=VALUE]..
+    c1: site-apply SITE SERVICE [--allow NETWORK].. [--redirect NAME].. [--option KEY=VALUE].. [--prune SITE]
                    [--route PREFIX=[SERVICE][,strip][,any|NETWORK..][,KEY=VALUE]..]..     model_rules.py lists the options
     c1: site-delete SITE                            both site steps repeat a refused command with --force
     c1: site-reapply                                applies the output of `site export`
@@ -41,7 +41,8 @@ ANNOUNCE_OPTIONS = {
     "--wait-healthy": FLAG, "--check": {"default": ""}, "--address": {"default": ""}, "--ttl": {"default": ""},
     "--weight": {"type": int, "default": 1}, "--sticky": {"nargs": "?", "const": ""}, "--format": {},
 }
-OTHER_OPTIONS = {"--clear": FLAG, "--allow": REPEATED, "--redirect": REPEATED, "--route": REPEATED, "--option": REPEATED}
+OTHER_OPTIONS = {"--clear": FLAG, "--allow": REPEATED, "--redirect": REPEATED, "--route": REPEATED, "--option": REPEATED,
+                 "--prune": {}}
 
 
 def create_parser():
@@ -213,15 +214,17 @@ def apply_host_step(state, step):
 
 
 def apply_site_step(state, step):
-    name, declaration = step.words[0], step.declaration()
+    name, declaration, pruned = step.words[0], step.declaration(), step.options.prune
     committed = copy.deepcopy(state.committed)
     if declaration:
-        require(all(committed.declared.get(site, declaration).name == name for site in declaration.sites), "another site has the name")
+        require(not pruned or pruned in committed.declared and not committed.redirect_target(pruned), "the name is no declared site")
+        require(all(committed.declared.get(site, declaration).name in (name, pruned) for site in declaration.sites),
+                "another site has the name")
         step.is_refused = has_conflicting_aliases(declaration) or has_alias_without_login(declaration)
     else:
         require(name in committed.declared and not committed.redirect_target(name), "the name is no declared site")
     if not step.is_refused:
-        committed.change_declaration(name, declaration)
+        committed.change_declaration(name, declaration, pruned)
         require(not exemptions.has_refused_site(committed, state.registrations.values()), "an instance would lose its site")
         state.committed = committed
 
