@@ -11,7 +11,7 @@ export NINJA_STATUS='  %p ' # the same format as show_progress
 
 # verb | arguments | description. The function do_VERB below runs it.
 verbs='
-build    | [KIND]               | build the product: build/bin, build/modules, build/nginx; KIND: quick, tests, full, nginx, debug, lto, san, tsan, fuzz
+build    | [KIND]               | build the product: build/bin, build/modules, build/nginx; KIND: quick, tests, full, nginx, debug, lto, san, san-nginx, tsan, fuzz
 demo     | [--once or WHICH]    | run a complete cluster on this machine; --once runs the failure scenarios and exits; WHICH: blog, federation
 test     | [TIER]               | run the quick tests (6 minutes); TIER: --integration, --and-integration (both, as in CI), --full (all, 2 hours), --nginx [PROGRAM [SRC]]
 soak     | [MINUTES]            | run the long seed searches, soak tests and fuzzers for MINUTES (120); the next soak continues
@@ -42,6 +42,7 @@ running='curl iproute2 procps python3'
 if ! has_foreign_nginx; then running+=' nginx libnginx-mod-stream'; fi
 # The headers of nginx-dev need these. They are listed early, so that a user without root gets one install command.
 if can_use_nginx_dev; then running+=' libpcre2-dev zlib1g-dev'; fi
+nginx_building='dpkg-dev libpcre2-dev make zlib1g-dev' # for the nginx with sanitizers
 nginx_testing='make openssl pebble uacme'
 checking='python3 clang-format git'
 linting='clang-tidy git pyflakes3 shellcheck'
@@ -342,6 +343,21 @@ configure_plain() {
         "${compiler_flags[@]}" -Dwerror="$werror" -Dprefix="$prefix" ${multiarch:+-Dlibdir=lib/$multiarch}
 }
 
+# find_sanitized_nginx_source: prints the source tree of the nginx in build-san/, or nothing. The first call downloads it.
+find_sanitized_nginx_source() { find_complete_nginx_source build-san/nginx-source; }
+
+# configure_sanitized [MESON-ARGUMENT..]: configures build-san/, with nginx and its modules if nginx's source is available.
+configure_sanitized() {
+    local tree
+    tree=$(find_sanitized_nginx_source)
+    if [ -z "$tree" ]; then
+        echo "build.sh: building without nginx, because its source is not available; the nginx tests will run without sanitizers" >&2
+        rm -f build-san/ngx_hivemind/ngx_*.so build-san/tests/system/nginx/nginx
+    fi
+    CC=gcc configure build-san -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1 -Dwerror=false \
+        -Dnginx_src="${tree:-none}" -Dnginx_options="$(nginx_options) $(nginx_path_options)" "$@"
+}
+
 # compile DIR TARGET..: shows progress on a terminal. Compiler output is shown only on failure, because the linker
 # prints expected warnings for every static program.
 compile() {
@@ -365,6 +381,7 @@ compile() {
 #   lto    the product with the flags of Ubuntu and Fedora: link-time optimization and _FORTIFY_SOURCE=3
 #   san    the product and the other tests, built by gcc with ASan and UBSan. Warnings in the product are not errors
 #          here, because gcc reports false positives for instrumented code.
+#   san-nginx  the part of san that the nginx tests need: nginx itself and the modules
 #   tsan   the daemon and its modules, built by gcc with ThreadSanitizer, for tests/tsan.sh
 #   fuzz   the product and the fuzzers, built by clang with sanitizers
 do_build() {
@@ -405,9 +422,13 @@ do_build() {
         configure_with_nginx $dir -Dtests=false -Ddebug=false -Dc_args='-flto=auto -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3' -Dc_link_args=-flto=auto
         ;;
     san)
-        need $compiler $libraries $testing
-        CC=gcc configure $dir -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1 \
-            -Dwerror=false "$strict"
+        need $compiler $libraries $testing $nginx_building
+        configure_sanitized "$strict"
+        ;;
+    san-nginx)
+        dir=build-san target=sanitized_nginx
+        need $compiler $libraries $running $testing $nginx_building
+        configure_sanitized "$strict"
         ;;
     tsan)
         target=demo
@@ -419,7 +440,7 @@ do_build() {
         CC=clang configure $dir -Db_sanitize=address,undefined -Db_lundef=false -Doptimization="${HIVEMIND_FUZZ_OPTIMIZATION:-1}" \
             -Dfuzz=true -Dwerror="$werror" "$strict"
         ;;
-    *) usage_error "build: no kind \"$kind\": plain, quick, tests, full, nginx, debug, lto, san (gcc, sanitizers), tsan, fuzz (clang, fuzzers)" ;;
+    *) usage_error "build: no kind \"$kind\": plain, quick, tests, full, nginx, debug, lto, san (gcc, sanitizers), san-nginx, tsan, fuzz (clang, fuzzers)" ;;
     esac
     compile "$dir" $target
 }
@@ -455,7 +476,7 @@ link_programs() {
 run_tests() {
     local quick="$compiler $libraries $running $checking $quick_testing"
     local packages=$quick
-    local integration="$fuzzing $testing $dns_peers $machines $monitoring $website $packaging"
+    local integration="$fuzzing $testing $nginx_building $dns_peers $machines $monitoring $website $packaging"
     local programs=$PWD/build/programs npm=
     case "$1" in
     nginx) packages+=" $nginx_testing" ;;
@@ -467,7 +488,10 @@ run_tests() {
         ;;
     esac
     need $packages
-    if [[ $1 != quick && $1 != nginx ]]; then resolver_for_tests; fi
+    if [[ $1 != quick && $1 != nginx ]]; then
+        resolver_for_tests
+        find_sanitized_nginx_source >/dev/null # here, because the tests do not see the programs that apt needs
+    fi
     if [ "$1" = full ]; then login_service_for_tests; fi
     choose_nginx_source # here, because the tests hide the output of their build
     # The tests see only the programs of these packages, so a missing package is noticed on every machine.

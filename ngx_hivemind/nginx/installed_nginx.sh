@@ -31,6 +31,9 @@ nginx_options() {
         grep -vE 'xslt|image_filter|geoip|perl' | xargs || true
 }
 
+# nginx_path_options: prints the arguments that set nginx's default paths.
+nginx_path_options() { nginx_arguments | grep -E '^--(prefix|[a-z-]+-path)=/?[[:alnum:]/._-]+$' | xargs || true; }
+
 nginx_module_directory() {
     local prefix directory
     prefix=$(nginx_arguments | sed -n 's/^--prefix=//p')
@@ -151,6 +154,21 @@ find_nginx_source() {
     if can_use_nginx_dev && unpack build/nginx-dev nginx-dev &&
         print_matching_source "$version" build/nginx-dev/usr/share/nginx/src; then return 0; fi
     if [ -n "$version" ]; then download_source_package; fi
+    print_matching_source "$version" "$nginx_trees/$version" || true
+}
+
+# find_complete_nginx_source DIR: prints a source tree from which the installed nginx can be built, or nothing. The package
+# nginx-dev has only the headers. A download is stored below DIR, so that find_nginx_source does not change its result.
+find_complete_nginx_source() {
+    local version
+    version=$(installed_nginx_version)
+    if [ -z "$version" ]; then return 0; fi
+    if [ -e "$nginx_trees/$version/src/core/nginx.c" ]; then
+        realpath "$nginx_trees/$version"
+        return 0
+    fi
+    local nginx_trees=$PWD/$1
+    if [ ! -d "$nginx_trees/$version" ]; then download_source_package; fi
     print_matching_source "$version" "$nginx_trees/$version" || true
 }
 

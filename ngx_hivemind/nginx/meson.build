@@ -1,13 +1,15 @@
 # The nginx version that the module is built for. Its configure script takes several seconds on one core, so it starts
-# first and runs in parallel with the compilation. A plain nginx cannot load instrumented code, so instrumented builds
-# omit the module.
+# first and runs in parallel with the compilation. A plain nginx cannot load instrumented code, so a build with
+# sanitizers has the module only if it can also build nginx (tests/system/nginx/meson.build).
 nginx_src = get_option('nginx_src')
 if nginx_src == ''
   nginx_src = '/usr/share/nginx/src'
 endif
 nginx_module = false
-if get_option('b_sanitize') != 'none' or get_option('fuzz')
-  message('nginx module: not in a build with sanitizers')
+if get_option('fuzz')
+  message('nginx module: not in a build with fuzzers')
+elif get_option('b_sanitize') != 'none' and not import('fs').exists(nginx_src / 'src/core/nginx.c')
+  message('nginx module: a build with sanitizers needs the complete source of nginx, which is not in ' + nginx_src)
 elif meson.is_cross_build()
   message('nginx module: not in a cross build, because the configure script of nginx probes the build machine')
 elif not import('fs').exists(nginx_src / 'src/core/nginx.h')

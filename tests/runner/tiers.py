@@ -22,6 +22,7 @@ PYTEST = [sys.executable, "-B", "-m", "pytest", "--verbose", "--durations=0"]
 PLAIN_BUILT = ("build packages",)
 BUILDS = (*PLAIN_BUILT, "build with sanitizers")
 QUICK_BUILD = "build the quick tests"
+NGINX_BUILD = "build nginx with sanitizers"
 PREVIOUS_RELEASE = "build the previous release"
 TEST_MACHINES = "prepare the test machines"
 # build.sh fills this directory with the programs of the packages that the quick tier installs.
@@ -47,12 +48,14 @@ def list_programs(build, suites, may_retry=True):
     return checks
 
 
-def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, may_retry=True, label=None):
+def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, may_retry=True, label=None, nginx_build=None):
     """Returns a check whose followers are the batches of the Python tests that match a marker expression. Several
-    collections for one build need different labels."""
+    collections for one build need different labels. `nginx_build` replaces `build` for nginx and its modules."""
     label = label or build
     listing = pathlib.Path(build, f"python-batches-{label}.json")
     environment = {"HIVEMIND_BUILD": build}
+    if nginx_build:
+        environment["HIVEMIND_NGINX_BUILD"] = nginx_build
     if build == SANITIZED:
         environment["HIVEMIND_PLAIN_BUILD"] = str(pathlib.Path(PLAIN).resolve())
 
@@ -70,11 +73,20 @@ def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, may_retry=T
                  environment=environment, after=PLAIN_BUILT, list_followers=list_batches, is_preparation=True)
 
 
-def list_builds(kind, list_plain_checks, list_sanitized_checks):
+def collect_sanitized_nginx_tests(markers, may_retry=True):
+    """Only nginx and its modules have sanitizers in these tests, because other tests cover the daemon and the commands at less
+    cost. If nginx's source was not available, the tests use the plain nginx, and the test of the sanitizers is listed as skipped."""
+    has_nginx = pathlib.Path(SANITIZED, "tests/system/nginx/nginx").exists()
+    return collect_python_tests(PLAIN, f"sanitized_nginx and {markers}", may_retry=may_retry, label="nginx-san",
+                                nginx_build=SANITIZED if has_nginx else PLAIN)
+
+
+def list_builds(kind, list_plain_checks, list_nginx_tests, list_sanitized_checks):
     """Returns the steps that the system tests need. `kind` is the argument of `./build.sh build` for the plain build."""
     return [
         prepare("build", f"./build.sh build {kind}", after=(QUICK_BUILD,), list_followers=list_plain_checks),
-        prepare("build with sanitizers", "./build.sh build san", list_followers=list_sanitized_checks),
+        prepare(NGINX_BUILD, "./build.sh build san-nginx", list_followers=list_nginx_tests),
+        prepare("build with sanitizers", "./build.sh build san", after=(NGINX_BUILD,), list_followers=list_sanitized_checks),
         prepare("build packages", "./build.sh deb", after=("build", "build the tarball")),
         prepare(TEST_MACHINES, "tests/python.sh tests/system/machine.py prepare", load=Load.SYSTEM, after=("build",)),
     ]
@@ -133,19 +145,23 @@ def list_ci_checks():
 
 
 def list_integration_checks(is_full=False):
-    """With `is_full`, includes the suites and the Python tests of the quick and full tiers."""
+    """With `is_full`, includes the suites and the Python tests of the quick and full tiers, and runs the nginx tests
+    both with and without sanitizers."""
     plain_suites = ["plain_simulations", "slow", "plain"]
     sanitized_suites = ["corpus", "unit", "first_seeds", "sim", "scenario"]
-    plain_markers, sanitized_markers = "plain and not full", "sanitized and not full"
+    plain_markers, sanitized_markers = "plain and not sanitized_nginx and not full", "sanitized and not full"
+    nginx_markers = "not full and not long"
     if is_full:
         plain_suites = [*QUICK_SUITES, *plain_suites, "full_simulations"]
         sanitized_suites = ["corpus", "unit", "slow", "seeds", "sim", "scenario"]
         plain_markers, sanitized_markers = "(plain or quick)", "sanitized"
+        nginx_markers = "not long"
 
     def list_tests(build, markers, suites):
         return [collect_python_tests(build, f"{markers} and not long"), *list_programs(build, suites)]
 
     return [*list_builds("full" if is_full else "tests", lambda: list_tests(PLAIN, plain_markers, plain_suites),
+                         lambda: [collect_sanitized_nginx_tests(nginx_markers)],
                          lambda: list_tests(SANITIZED, sanitized_markers, sanitized_suites)),
             Check("tidy sees violations", ["tests/tidy_test.sh"])]
 
@@ -186,11 +202,12 @@ def advance_seeds(check, round_index):
 def list_soak_checks(round_index):
     def list_plain_checks():
         model_search = ["tests/python.sh", "tests/system/model/model_search.py", "--minutes", str(SOAK_MODEL_MINUTES)]
-        return [collect_python_tests(PLAIN, "long and plain", may_retry=False),
+        return [collect_python_tests(PLAIN, "long and plain and not sanitized_nginx", may_retry=False),
                 Check("model search", model_search, Load.SYSTEM, after=BUILDS),
                 *(advance_seeds(check, round_index) for check in list_programs(PLAIN, ["long_simulations"], may_retry=False))]
 
-    return [*list_builds("tests", list_plain_checks, lambda: [collect_python_tests(SANITIZED, "long and sanitized", may_retry=False)]),
+    return [*list_builds("tests", list_plain_checks, lambda: [collect_sanitized_nginx_tests("long", may_retry=False)],
+                         lambda: [collect_python_tests(SANITIZED, "long and sanitized", may_retry=False)]),
             build_previous_release(), build_fuzzers(SOAK_FUZZ_S, optimization=1), *list_arm64_checks("slow", may_retry=False)]
 
 

@@ -26,6 +26,7 @@ import debian
 import namespaces
 import offline_index
 import requirements
+from nginx_program import submit_log
 from paths import BUILD
 
 BRIDGE = "machines"
@@ -247,6 +248,7 @@ class Machine:
     def close(self):
         if self.process is not None:
             self.cut_power()
+        submit_log(self.root / "var/log/nginx/error.log")
         for mount in ("cgroup", "root", ""):
             subprocess.run(["umount", "-l", str(self.dir / mount)], check=False)
 

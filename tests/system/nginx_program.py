@@ -1,5 +1,5 @@
-"""The nginx that the tests and the demo run: $HIVEMIND_NGINX, or else the installed nginx. The modules in the build
-directory must be built for this nginx. The demo imports this file, so it must not import pytest."""
+"""The nginx that the tests and the demo run: the nginx of a build with sanitizers, or $HIVEMIND_NGINX, or else the installed
+nginx. The modules in the build directory must be built for this nginx. The demo imports this file, so it must not import pytest."""
 
 import functools
 import os
@@ -8,7 +8,15 @@ import re
 import shutil
 import subprocess
 
-NGINX = os.environ.get("HIVEMIND_NGINX") or shutil.which("nginx", path=os.environ.get("PATH", "") + ":/usr/sbin")
+from paths import NGINX_BUILD
+
+SANITIZED_NGINX = NGINX_BUILD / "tests/system/nginx/nginx"
+HAS_SANITIZERS = SANITIZED_NGINX.exists()
+PLAIN_NGINX = os.environ.get("HIVEMIND_NGINX") or shutil.which("nginx", path=os.environ.get("PATH", "") + ":/usr/sbin")
+NGINX = str(SANITIZED_NGINX) if HAS_SANITIZERS else PLAIN_NGINX
+# In a test, this variable names the directory of nginx_reports.py.
+REPORTS_VARIABLE = "HIVEMIND_NGINX_REPORTS"
+ALERTS_FILE = "alerts"
 
 
 @functools.cache
@@ -21,10 +29,31 @@ def nginx_version():
     return tuple(map(int, re.search(r"nginx/(\d+)\.(\d+)\.(\d+)", read_build_details()).groups()))
 
 
+def add_report_directives(arguments):
+    """Returns the arguments with the directives that nginx_reports.py needs. nginx uses only its last option -g, so the
+    directives are added to the caller's option."""
+    if REPORTS_VARIABLE not in os.environ:
+        return arguments
+    # `env` passes the variable to the new master process in an upgrade of the program.
+    directives = f"error_log {os.environ[REPORTS_VARIABLE]}/{ALERTS_FILE} alert; env {REPORTS_VARIABLE};"
+    if "-g" not in arguments:
+        return [*arguments, "-g", directives]
+    index = arguments.index("-g") + 1
+    return [*arguments[:index], f"{arguments[index]} {directives}", *arguments[index + 1:]]
+
+
+def submit_log(path):
+    """Lets nginx_reports.py check the error log of an nginx that nginx_command() has not started, if that log exists."""
+    if REPORTS_VARIABLE in os.environ and path.is_file():
+        with pathlib.Path(os.environ[REPORTS_VARIABLE], ALERTS_FILE).open("ab") as alerts:
+            alerts.write(path.read_bytes())
+
+
 def nginx_command(log, *arguments):
     """Returns a command that runs nginx. nginx 1.19.5 and later write to `log` until they have read their configuration;
-    older versions have no option for that."""
-    return [NGINX, *(["-e", str(log)] if nginx_version() >= (1, 19, 5) else []), *map(str, arguments)]
+    older versions have no option for that. Every test starts nginx with this command, so that a crash fails the test."""
+    early_log = ["-e", str(log)] if nginx_version() >= (1, 19, 5) else []
+    return [NGINX, *early_log, *add_report_directives(list(map(str, arguments)))]
 
 
 def load_stream_directive():

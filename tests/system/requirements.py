@@ -14,7 +14,7 @@ import shutil
 import subprocess
 import sys
 
-from nginx_program import NGINX
+from nginx_program import NGINX, SANITIZED_NGINX
 from paths import BUILD, NGINX_MODULE, ROOT
 
 PATH = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
@@ -37,15 +37,15 @@ PRIVILEGE_PROBES = {
 EXTRA_PRIVILEGES = PRIVILEGE_PROBES.keys() - {"root"}
 LEMONLDAP = ROOT / "build/lemonldap"  # the packages that `./build.sh test --full` unpacks
 # Files that only some builds contain.
-BUILD_RESULTS = {"nginx_module": NGINX_MODULE, "static_program": BUILD / "modules/static_binary/hivemind-static",
-                 "lemonldap": LEMONLDAP / ".unpacked"}
+BUILD_RESULTS = {"nginx_module": NGINX_MODULE, "nginx_with_sanitizers": SANITIZED_NGINX,
+                 "static_program": BUILD / "modules/static_binary/hivemind-static", "lemonldap": LEMONLDAP / ".unpacked"}
 
 
 @functools.cache
 def unavailable_reason(requirement):
     """Returns why a privilege, build result or program is unavailable, or None if it is available."""
     if requirement in BUILD_RESULTS:
-        return None if BUILD_RESULTS[requirement].exists() else f"not built in {BUILD}"
+        return None if BUILD_RESULTS[requirement].exists() else f"{BUILD_RESULTS[requirement]} is not built"
     if requirement == "nginx":
         return None if NGINX else "not installed"
     if requirement not in PRIVILEGE_PROBES:

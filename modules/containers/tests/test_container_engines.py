@@ -142,7 +142,7 @@ def machine(name, packages=None):
         cluster.dir.chmod(0o755)
         (cluster.dir / "nginx.conf").write_text(NGINX.format(
             module=BUILD / "nginx" / "ngx_hivemind.so", dir=cluster.dir, key=cluster.key, address=ADDRESS))
-        stack.enter_context(daemon(cluster.dir, *nginx_command("stderr"), "-c", cluster.dir / "nginx.conf", "-g", "daemon off; error_log stderr;"))
+        stack.enter_context(daemon(cluster.dir, *nginx_command("stderr", "-c", cluster.dir / "nginx.conf", "-g", "daemon off; error_log stderr;")))
         stack.enter_context(reader(cluster, node, SOCKETS[name]))
         yield node
 

@@ -8,12 +8,12 @@ import tempfile
 
 import pytest
 
-import cluster
 from cluster import until
 from federation_cluster import assert_output, site, three
 from nginx_program import nginx_command
+from paths import NGINX_BUILD
 
-pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net"), pytest.mark.needs("mounts", "uacme")]
+pytestmark = [pytest.mark.plain, pytest.mark.sanitized_nginx, pytest.mark.namespaces("net"), pytest.mark.needs("mounts", "uacme")]
 
 # nginx as `init` sets it up, as much of it as an authority sees.
 NGINX = """load_module %(build)s/nginx/ngx_hivemind.so;
@@ -53,8 +53,8 @@ def test_every_dc_answers_the_acme_challenges_of_the_others():
             assert_output(dc.dc("gip", "add", "shop.example", "--service", "web"), "shop.example is a GIP")
             own = directory / str(number)
             (own / "state").mkdir(parents=True)
-            (own / "conf").write_text(NGINX % {"build": cluster.BUILD, "dir": own, "key": dc.key, "token": dc.nginx_token, "join": dc.namespaces[0].address})
-            server = subprocess.Popen([*dc.namespaces[0].inside, *nginx_command("stderr"), "-c", own / "conf", "-g", "daemon off;"])
+            (own / "conf").write_text(NGINX % {"build": NGINX_BUILD, "dir": own, "key": dc.key, "token": dc.nginx_token, "join": dc.namespaces[0].address})
+            server = subprocess.Popen([*dc.namespaces[0].inside, *nginx_command("stderr", "-c", own / "conf", "-g", "daemon off;")])
             stack.callback(server.wait)
             stack.callback(server.terminate)
             servers.append(server)

@@ -11,8 +11,8 @@ import urllib.parse
 
 from cluster import BUILD, Cluster, until
 from demo import Cluster as Demo
-from nginx_program import NGINX
-from paths import ROOT
+from nginx_program import NGINX, nginx_command
+from paths import NGINX_MODULE, ROOT
 
 EXAMPLE = ROOT / "docs" / "examples" / "blog"
 TOKEN = "0123456789abcdef-blog"
@@ -74,11 +74,10 @@ class Visitor:
 
 def start_nginx(stack, cluster, net):
     """nginx.conf of the example, with its places moved."""
-    module = BUILD / "nginx" / "ngx_hivemind.so"
-    if not NGINX or not module.exists():
+    if not NGINX or not NGINX_MODULE.exists():
         return False
     text = (EXAMPLE / "nginx.conf").read_text()
-    for old, new in {"modules/ngx_hivemind.so": module, "/etc/hivemind/cluster.key": cluster.key, "10.0.0.": net,
+    for old, new in {"modules/ngx_hivemind.so": NGINX_MODULE, "/etc/hivemind/cluster.key": cluster.key, "10.0.0.": net,
                      "/etc/hivemind/nginx.token": cluster.nginx_token,
                      "listen 9611": f"listen {net}4:9611", "/var/lib/nginx/hivemind": cluster.dir / "nginx",
                      "listen 80;": f"listen {net}4:8080;"}.items():
@@ -87,8 +86,8 @@ def start_nginx(stack, cluster, net):
     cluster.dir.chmod(0o755)
     (cluster.dir / "nginx.conf").write_text(text)
     with open(cluster.dir / "nginx.log", "w", encoding="utf-8") as log:
-        nginx = subprocess.Popen([NGINX, "-p", cluster.dir, "-c", cluster.dir / "nginx.conf", "-g",
-                                  f"daemon off; pid {cluster.dir}/nginx.pid; error_log stderr notice;"], stderr=log)
+        nginx = subprocess.Popen(nginx_command("stderr", "-p", cluster.dir, "-c", cluster.dir / "nginx.conf", "-g",
+                                               f"daemon off; pid {cluster.dir}/nginx.pid; error_log stderr notice;"), stderr=log)
     stack.callback(nginx.wait)
     stack.callback(nginx.terminate)
     until("nginx has pages", lambda: Visitor().get(f"{net}4")[0] == 200)

@@ -19,9 +19,9 @@ import time
 import metrics_table
 from cluster import DEADLINE_S, free_ports, shared_keys, until
 from nginx_program import nginx_command, nginx_version
-from paths import BUILD, NGINX_MODULE
+from paths import NGINX_BUILD, NGINX_MODULE
 
-LINE_MODULE = str(BUILD / "tests/system/nginx/ngx_hivemind_line.so")  # takes routing tables from Nginx.feed()
+LINE_MODULE = str(NGINX_BUILD / "tests/system/nginx/ngx_hivemind_line.so")  # takes routing tables from Nginx.feed()
 
 
 def process_stat(pid):

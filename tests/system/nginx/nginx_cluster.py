@@ -45,13 +45,12 @@ def mount_private_run():
 
 @contextlib.contextmanager
 def isolated_nginx():
-    """Yields an nginx that is not started yet, with a private /run if possible. The test fails if an nginx process has crashed."""
+    """Yields an nginx that is not started yet, with a private /run if possible."""
     if namespaces.is_inside("mount"):
         mount_private_run()
     with temporary_nginx(NGINX_MODULE) as nginx:
         (nginx.dir / "error.log").touch()  # a skipped test starts no nginx
         yield nginx
-        assert "signal 11" not in nginx.log() and "signal 6" not in nginx.log()
 
 
 @contextlib.contextmanager

@@ -5,9 +5,9 @@ import socket
 
 from nginx import DEADLINE_S
 from nginx_program import load_stream_directive
-from paths import BUILD
+from paths import NGINX_STREAM_MODULE
 
-STREAM = BUILD / "nginx" / "ngx_stream_hivemind.so"
+STREAM = NGINX_STREAM_MODULE
 LOAD = f"{load_stream_directive()} load_module %(module)s; load_module {STREAM};"
 
 

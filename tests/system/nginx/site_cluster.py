@@ -9,9 +9,10 @@ import subprocess
 import threading
 
 import namespaces
-from cluster import BUILD, Cluster, free_ports, until
+from cluster import Cluster, free_ports, until
 from generated_config import install_files
 from nginx_program import load_stream_directive, nginx_command
+from paths import NGINX_STREAM_MODULE
 from site_proxy import Proxy
 
 CONFIG = """%(load_stream)s load_module %(module)s; load_module %(stream_module)s;
@@ -74,7 +75,7 @@ class GeneratedProxy(Proxy):
     """A Proxy with the configuration that `hivemind init` generates."""
 
     def start(self):
-        self.values.update(load_stream=load_stream_directive(), stream_module=BUILD / "nginx" / "ngx_stream_hivemind.so")
+        self.values.update(load_stream=load_stream_directive(), stream_module=NGINX_STREAM_MODULE)
         install_files(self.dir, self.values["http"], self.values["tls"])
         (self.dir / "conf").write_text(CONFIG % self.values)
         self.process = subprocess.Popen(nginx_command(self.dir / "log", "-c", self.dir / "conf", "-g", "daemon off;"))

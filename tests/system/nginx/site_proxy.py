@@ -8,8 +8,9 @@ import subprocess
 import threading
 
 import namespaces
-from cluster import BUILD, DEADLINE_S, free_ports, until
+from cluster import DEADLINE_S, free_ports, until
 from nginx_program import nginx_command
+from paths import NGINX_MODULE
 
 SHOP, WWW, INTRA = "weber.example", "www.weber.example", "intra.example"
 VISITOR, VISITOR_6, OFFICE, OFFICE_6 = "203.0.113.9", "2001:db8:2::9", "203.0.113.7", "2001:db8:1::7"
@@ -67,7 +68,7 @@ def start_application(text):
 class Proxy:
     """An nginx of the cluster, which runs within a `with` statement."""
 
-    def __init__(self, cluster, name, join, module=BUILD / "nginx" / "ngx_hivemind.so"):
+    def __init__(self, cluster, name, join, module=NGINX_MODULE):
         self.dir = cluster.dir / name
         (self.dir / "state").mkdir(parents=True)
         self.values = {"module": module, "dir": self.dir, "name": name, "key": cluster.key, "join": join,

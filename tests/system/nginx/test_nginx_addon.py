@@ -13,7 +13,7 @@ from nginx_program import load_stream_directive, nginx_command, nginx_version
 from paths import ROOT
 from site_proxy import Proxy, start_application
 
-pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
+pytestmark = [pytest.mark.plain, pytest.mark.plain_nginx, pytest.mark.needs("nginx_module")]
 
 ADDON = ROOT / "ngx_hivemind"
 

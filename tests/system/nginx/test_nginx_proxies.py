@@ -9,8 +9,9 @@ import tempfile
 
 import pytest
 
-from cluster import BUILD, DEADLINE_S, free_ports, generate_keys, until
+from cluster import DEADLINE_S, free_ports, generate_keys, until
 from nginx_program import load_stream_directive, nginx_command, nginx_version
+from paths import NGINX_BUILD, NGINX_STREAM_MODULE
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
 
@@ -37,9 +38,9 @@ def nginx_directory():
 
 def write_config(directory, http_block, rest="", modules=""):
     """Returns the command that runs nginx with the configuration."""
-    (directory / "nginx.conf").write_text(CONFIG.format(build=BUILD, dir=directory, node=free_ports(1)[0], http=http_block,
+    (directory / "nginx.conf").write_text(CONFIG.format(build=NGINX_BUILD, dir=directory, node=free_ports(1)[0], http=http_block,
                                                         rest=rest, modules=modules))
-    return nginx_command("stderr", "-c", directory / "nginx.conf")
+    return nginx_command("stderr", "-c", directory / "nginx.conf", "-g", "daemon off;")
 
 
 @contextlib.contextmanager
@@ -60,7 +61,7 @@ def scheme_server(definitions=""):
     with nginx_directory() as directory:
         command = write_config(directory, f"{definitions} server {{ listen 127.0.0.1:{port}; return 200 $hivemind_scheme; }}")
         subprocess.run([*command, "-t"], check=True)
-        with subprocess.Popen([*command, "-g", "daemon off;"]) as nginx:
+        with subprocess.Popen(command) as nginx:
             try:
                 until("nginx listens", get_scheme)
                 yield get_scheme
@@ -131,6 +132,6 @@ def test_a_stream_server_that_hides_the_client_address_is_detected():
 
         (directory / "web.part").write_text("# a comment\n\n" + server(f'"127.0.0.1:{loopback}"'))
         assert find_warnings("include *.part;") == ["web.part:3"]
-        module = f"load_module {BUILD}/nginx/ngx_stream_hivemind.so;"
+        module = f"load_module {NGINX_STREAM_MODULE};"
         for service, expected in ("nginx-sites", ["stream.conf:1"]), ("db", []):
             assert find_warnings(f"upstream web {{ hivemind service={service}; }}" + server("web"), module) == expected

@@ -101,6 +101,7 @@ def nginx(stopped_nginx):
     assert "[alert]" not in stopped_nginx.log()
 
 
+@pytest.mark.plain_nginx  # the test renames a symbol in the module file, which breaks the sanitizer's alias of that symbol
 def test_invalid_stream_directives_are_rejected(stopped_nginx):
     nginx = stopped_nginx
 

@@ -11,8 +11,9 @@ import threading
 import pytest
 
 import namespaces
-from cluster import BUILD, DEADLINE_S, Cluster, free_ports, until
+from cluster import DEADLINE_S, Cluster, free_ports, until
 from nginx_program import load_stream_directive, nginx_version
+from paths import NGINX_STREAM_MODULE
 from site_file import apply, force, route, site
 from site_proxy import CONFIG, INTRA, OFFICE, OFFICE_6, SHOP, VISITOR, VISITOR_6, WWW, Proxy, announce, start_application
 
@@ -289,7 +290,7 @@ def test_sessions_survive_drains_and_follow_the_primary():
         def reload():
             for proxy, door in zip(sites.proxies, doors):
                 (proxy.dir / "conf").write_text(CONFIG.replace("vhost=$host;", "vhost=$host sticky=srv;").replace("user root;", f"""
-                    {load_stream_directive()} load_module {BUILD}/nginx/ngx_stream_hivemind.so; user root;
+                    {load_stream_directive()} load_module {NGINX_STREAM_MODULE}; user root;
                     stream {{ upstream db {{ hivemind service=db close=failing; }} server {{ listen 127.0.0.1:{door}; proxy_pass db; }} }}
                     """) % proxy.values)
                 ended = (proxy.dir / "log").read_text().count("exited with")

@@ -10,11 +10,11 @@ import subprocess
 import urllib.request
 
 import namespaces
-from cluster import BUILD, Cluster, until
-from nginx_program import NGINX
+from cluster import Cluster, until
+from nginx_program import NGINX, nginx_command
+from paths import NGINX_MODULE
 from paths import CLOCK_LIBRARY
 
-NGINX_MODULE = BUILD / "nginx" / "ngx_hivemind.so"
 PORT = 9610
 DISK_MIB = 48
 ZONE, SIGNED = "corp.internal", "safe.internal"
@@ -126,7 +126,7 @@ class Proxy:
             hivemind {{ name {PROXY}; key_file {cluster.key}; token_file {cluster.nginx_token}; join 10.9.0.1 10.9.0.2 10.9.0.3;
                        state {cluster.dir}/{PROXY}; socket {cluster.dir}/{PROXY}.sock; }}
             http {{ access_log off; server {{ listen 8080; location / {{ hivemind_status; }} }} }}""")
-        self.process = subprocess.Popen([*netns.inside, NGINX, "-c", str(self.file)])
+        self.process = subprocess.Popen([*netns.inside, *nginx_command("stderr", "-c", self.file)])
         stack.callback(self.process.wait)
         stack.callback(self.process.terminate)
 

@@ -10,10 +10,11 @@ import time
 import pytest
 
 import namespaces
-from cluster import BUILD, Cluster, until
+from cluster import Cluster, until
 from demo import dns_query
 from lite_client import Lite
-from nginx_program import NGINX
+from nginx_program import NGINX, nginx_command
+from paths import NGINX_MODULE
 
 pytestmark = pytest.mark.namespaces("net")
 
@@ -276,14 +277,14 @@ def test_nginx_and_lite_clients_follow_an_address_change():
         assert any("contains 10.9.0.53:53: not currently assigned" in note["what"] for note in notes), notes
 
         config = cluster.dir / "nginx.conf"
-        config.write_text(f"""load_module {BUILD}/nginx/ngx_hivemind.so; user root; daemon off; events {{ }}
+        config.write_text(f"""load_module {NGINX_MODULE}; user root; daemon off; events {{ }}
             pid {cluster.dir}/nginx.pid; error_log {cluster.dir}/px.log;
             hivemind {{ name px; key_file {cluster.key}; token_file {cluster.nginx_token}; join {one.address}; state {cluster.dir}/px;
                        socket {cluster.dir}/px.sock; }}""")
-        if NGINX and (BUILD / "nginx" / "ngx_hivemind.so").exists():
+        if NGINX and NGINX_MODULE.exists():
             disk = namespaces.Disk(cluster.dir / "px", 16)
             stack.callback(disk.close)
-            nginx = subprocess.Popen([*proxy.inside, NGINX, "-c", str(config)])
+            nginx = subprocess.Popen([*proxy.inside, *nginx_command("stderr", "-c", config)])
             stack.callback(nginx.wait)
             stack.callback(nginx.terminate)
             until("nginx is in", lambda: address_of(control, "px") == proxy.address)

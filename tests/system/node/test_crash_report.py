@@ -11,6 +11,7 @@ import pytest
 
 from cluster import BUILD, HIVEMIND, Cluster, free_ports, hivemind, until
 from nginx import LINE_MODULE, Nginx, node_pid
+from nginx_reports import take_reports
 from paths import INCLUDE_FLAGS
 
 # The sanitizers have their own reports.
@@ -84,5 +85,6 @@ def test_a_crashed_nginx_node_prints_a_backtrace():
             os.kill(node_pid(nginx), signal.SIGSEGV)
             until("nginx notices the crash", lambda: "exited on signal 11" in log.read_text())
             assert "ngx_hivemind_run" in resolve_functions(log.read_text(), "SIGSEGV")
+            until("the crash is reported", take_reports)
         finally:
             nginx.stop()

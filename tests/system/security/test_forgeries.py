@@ -4,7 +4,7 @@ restores the records. No node or command may be killed by a signal, and the node
 Nodes run concurrently, so a seed does not reproduce a run exactly.
 
 $HIVEMIND_FORGERIES_SEED, $HIVEMIND_FORGERIES_ROUNDS and $HIVEMIND_FORGERIES_SCOPES override the defaults. The test finds more
-with HIVEMIND_BUILD=build-san and HIVEMIND_NGINX_MODULE=build/nginx/ngx_hivemind.so."""
+with HIVEMIND_BUILD=build-san."""
 
 import concurrent.futures
 import contextlib
@@ -34,6 +34,7 @@ from site_file import force, route, site
 
 pytestmark = [
     pytest.mark.plain,
+    pytest.mark.sanitized_nginx,
     pytest.mark.slow,
     pytest.mark.namespaces("net"),
     pytest.mark.needs("nginx_module", "pebble", "uacme"),
