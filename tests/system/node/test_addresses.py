@@ -10,7 +10,7 @@ import time
 import pytest
 
 import namespaces
-from cluster import Cluster, until
+from cluster import Cluster, hivemind, until
 from demo import dns_query
 from lite_client import Lite
 from nginx_program import NGINX, nginx_command
@@ -290,6 +290,8 @@ def test_nginx_and_lite_clients_follow_an_address_change():
             until("nginx is in", lambda: address_of(control, "px") == proxy.address)
             proxy.move("10.9.0.78")
             until("nginx is in again", lambda: address_of(control, "px") == "10.9.0.78")
+            # Until the node is ready, it replaces files, and each replacement leaves a spare file for a full disk.
+            until("nginx is ready", lambda: hivemind("status", "--socket", cluster.dir / "px.sock").returncode == 0)
             for spare in disk.path.glob("node/*.new"):
                 spare.unlink()
             disk.fill()
