@@ -21,11 +21,14 @@ struct replacement {
     enum hm_instance_removal_kind drain;   /* what it means that an instance is drained */
     struct hm_host_config before;
     struct hm_host_config after;
+    struct hm_name *lost_services; /* the services that keep a standby, and lose an instance */
+    size_t lost_count;
     struct hm_change_batch batch;
 };
 
 static void replacement_fini(struct replacement *replacement)
 {
+    hm_free(replacement->lost_services);
     hm_change_batch_fini(&replacement->batch);
 }
 
@@ -166,11 +169,33 @@ static enum fate find_fate(const struct replacement *replacement, const struct h
     return fate;
 }
 
-/* Records the removals with this fate. A drain needs a record only to supersede a loss. */
+static bool loses_vhost(const struct replacement *replacement, const struct hm_service *instance)
+{
+    for (uint32_t i = 0; i < count_vhosts(instance); i++) {
+        if (find_fate(replacement, instance, vhost_at(instance, i)) == FATE_GONE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A drain needs a record only to supersede a loss. Before release 2.1, a loss in the same
+ * replacement did not count. */
+static bool needs_drain_record(const struct replacement *replacement, const struct hm_name *service)
+{
+    if (may_have_loss(replacement->state, service)) {
+        return true;
+    }
+    return hm_state_feature(replacement->state) >= HM_FEATURE_2_1 &&
+           HM_FIND(replacement->lost_services, replacement->lost_count, lost,
+                   hm_name_equal_nocase(lost, service));
+}
+
+/* Records the removals with this fate. */
 static void note_fates(struct replacement *replacement, const struct hm_service *instance,
                        enum fate wanted, enum hm_instance_removal_kind kind)
 {
-    if (kind == HM_INSTANCE_DRAINED && !may_have_loss(replacement->state, &instance->name)) {
+    if (kind == HM_INSTANCE_DRAINED && !needs_drain_record(replacement, &instance->name)) {
         return;
     }
     for (uint32_t i = 0; i < count_vhosts(instance); i++) {
@@ -226,6 +251,11 @@ static void note_old_instances(struct replacement *replacement)
             note_loss_without_standby(replacement, instance);
         } else if (!keeps_standby) {
             delete_undeclared_records(replacement, service);
+        }
+    }
+    HM_EACH(covered, covered_count, instance) {
+        if (loses_vhost(replacement, *instance)) {
+            HM_APPEND(replacement->lost_services, replacement->lost_count) = (*instance)->name;
         }
     }
     HM_EACH(covered, covered_count, instance) {
