@@ -113,7 +113,9 @@ bool hm_site_path_is_boundary(const struct hm_site_declaration *site,
         text.size--;
     } while (text.size > 1 && text.data[text.size] != '/');
     const struct hm_site_path parent = hm_site_path_resolve(site, text, &arena);
+    /* Without clients, two audiences include each other whatever their logins are. */
     return !hm_name_equal(parent.service, path->service) ||
+           !hm_site_login_equal(parent.audience.login, path->audience.login) ||
            !hm_audience_includes(&parent.audience, &path->audience) ||
            !hm_audience_includes(&path->audience, &parent.audience);
 }

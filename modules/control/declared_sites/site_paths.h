@@ -45,7 +45,7 @@ struct hm_site_path hm_site_path_resolve(const struct hm_site_declaration *site,
                                          struct hm_bytes path, struct hm_arena *arena);
 /* Returns true if both paths lead to the same path of the same service. */
 bool hm_site_paths_share_page(const struct hm_site_path *a, const struct hm_site_path *b);
-/* Returns true if the path has another service or other clients than its parent. */
+/* Returns true if the path has another service, login or allowlist than its parent. */
 bool hm_site_path_is_boundary(const struct hm_site_declaration *site,
                               const struct hm_site_path *path);
 

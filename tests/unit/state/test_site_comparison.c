@@ -774,6 +774,14 @@ TEST(another_path_to_the_pages_of_a_login_must_state_a_login, set_up, tear_down)
     ASSERT_CHANGE(SITE("blog", "blog", "any", DOCS_ROUTE "}]"), "side_effect blog/docs");
 }
 
+TEST(a_login_counts_in_a_site_that_admits_no_client, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("sso", "", "");
+    ASSERT_CHANGE(SITE("shop", "shop", "none", "routes: [{prefix: /admin, " LOGIN "}]"), "");
+    ASSERT_CHANGE(SITE("store", "shop", "any", ""), "side_effect store/admin, opened store/");
+}
+
 TEST(a_stated_exemption_in_another_site_only_warns, set_up, tear_down)
 {
     declare_shop_with(LOGIN);
