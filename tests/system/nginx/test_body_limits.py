@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import http.server
 import subprocess
+import threading
 
 import pytest
 
@@ -19,15 +20,17 @@ WIKI, BLOG = "wiki.corp.internal", "blog.corp.internal"
 
 
 class Uploads(http.server.BaseHTTPRequestHandler):
-    """Records each complete body, and responds with its size."""
+    """Records the path of each complete request, and responds with the size of its body. /delayed waits for `release`."""
     protocol_version = "HTTP/1.1"
-    bodies = []
+    paths, release = [], threading.Event()
 
     def do_POST(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         while self.headers["Transfer-Encoding"] and (chunk := self.rfile.read(int(self.rfile.readline(), 16) + 2)[:-2]):
             body += chunk
-        self.bodies.append(body)
+        self.paths.append(self.path)
+        if self.path == "/delayed":
+            self.release.wait(DEADLINE_S)
         self.send_response(200)
         self.send_header("Content-Length", len(str(len(body))))
         self.end_headers()
@@ -55,13 +58,12 @@ def test_a_body_of_unknown_length_has_its_limit_and_leaves_the_connection_intact
         announce(sites.hosts[0], "blog", start_application("blog", handler=Uploads), "--vhost", BLOG)
         (proxy.dir / "too-large").write_text("sorry")
         proxy.reload_with({
-            "conf.d/delays.conf": "limit_req_zone all zone=delays:1m rate=1r/s;",
             "hivemind.d/limits.location": "client_max_body_size 4k;",
             "hivemind.d/errors.conf": f"""error_page 413 /too-large; location = /too-large {{ root {proxy.dir}; client_max_body_size 4k; }}
                 location /stream {{ proxy_request_buffering off; proxy_pass http://hivemind_sites; }}
                 location /large/proxied {{ error_page 413 /page; proxy_pass http://hivemind_sites; }}
-                location /slow {{ error_page 413 /delayed; proxy_pass http://hivemind_sites; }}
-                location = /delayed {{ limit_req zone=delays burst=5; alias {proxy.dir}/too-large; }}"""})
+                location /slow {{ client_body_buffer_size 1k; error_page 413 /delayed; proxy_pass http://hivemind_sites; }}
+                location = /delayed {{ proxy_ignore_client_abort on; proxy_pass http://hivemind_sites; }}"""})
 
         def reuse_connection(host):
             with contextlib.closing(http.client.HTTPConnection("127.0.0.1", proxy.values["http"], DEADLINE_S)) as connection:
@@ -80,13 +82,14 @@ def test_a_body_of_unknown_length_has_its_limit_and_leaves_the_connection_intact
             assert upload(proxy, version, WIKI, "/any", 200000) == "200000 200"
             assert upload(proxy, version, WIKI, "/large/proxied", 102401) == "0 413"
 
-        # The client completes a refused body while nginx delays the error page.
-        Uploads.bodies.clear()
-        refusals = (proxy.dir / "log").read_text().count("too large body")
-        assert proxy.get(WIKI, "/delayed") == "200 sorry"
+        # The client completes a refused body while nginx waits for the error page. nginx 1.18 filters only full buffers.
+        Uploads.paths.clear()
         with proxy.send(f"POST /slow HTTP/1.1\r\nHost: {WIKI}\r\nTransfer-Encoding: chunked\r\n\r\n800\r\n{'x' * 2048}\r\n", source="127.0.0.1") as connection:
-            until("nginx has refused the chunk", lambda: (proxy.dir / "log").read_text().count("too large body") > refusals)
+            until("the backend has the request for the error page", lambda: Uploads.paths)
             connection.sendall(b"1\r\ny\r\n0\r\n\r\n")
+            assert proxy.get(WIKI, "/later") == "200 0"
+            Uploads.release.set()
             response = connection.makefile().read()
-        assert response.startswith("HTTP/1.1 413") and response.endswith("\nsorry") and not Uploads.bodies, response
+        assert response.startswith("HTTP/1.1 413") and response.endswith("\n0"), response
+        assert Uploads.paths == ["/delayed", "/later"]
         assert "exited on signal" not in (proxy.dir / "log").read_text()
