@@ -427,7 +427,7 @@ do_build() {
         ;;
     san-nginx)
         dir=build-san target=sanitized_nginx
-        need $compiler $libraries $running $testing $nginx_building
+        need $compiler $libraries $running $quick_testing $nginx_building
         configure_sanitized "$strict"
         ;;
     tsan)
