@@ -21,7 +21,7 @@ import tempfile
 import threading
 import time
 
-from nginx_program import NGINX
+from nginx_program import NGINX, find_crashes
 from paths import ROOT
 
 EXAMPLES = ROOT / "conf.examples" / "demo"
@@ -190,6 +190,10 @@ class Cluster:
         command = [NGINX, "-c", str(self.dir / "nginx.conf"), "-p", str(self.dir),
                    "-g", "daemon off;"]
         self.nginx = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
+
+    def check_nginx_log(self):
+        if self.nginx and (crashes := find_crashes((self.dir / "nginx.log").read_text(encoding="utf-8", errors="replace"))):
+            raise Failed(f"an nginx process has crashed: {crashes[0]}")
 
     def stop(self):
         if self.nginx:
@@ -539,6 +543,7 @@ def main():
     try:
         if options.once:
             play(cluster, story)
+            cluster.check_nginx_log()
             print("\ndemo: all steps passed")
             return 0
         has_nginx = bring_up(cluster, story)

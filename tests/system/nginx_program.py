@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 
 from paths import NGINX_BUILD
@@ -40,6 +41,12 @@ def add_report_directives(arguments):
         return [*arguments, "-g", directives]
     index = arguments.index("-g") + 1
     return [*arguments[:index], f"{arguments[index]} {directives}", *arguments[index + 1:]]
+
+
+def find_crashes(log):
+    """Returns the lines of an error log that report the death of a process by a signal. SIGKILL is no fault of the process:
+    tests send that signal, and so does a master process whose children stop too slowly."""
+    return [match[0] for match in re.finditer(r"^.* exited on signal (\d+).*", log, re.M) if int(match[1]) != signal.SIGKILL]
 
 
 def submit_log(path):

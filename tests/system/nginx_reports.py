@@ -8,16 +8,14 @@ import os
 import pathlib
 import re
 import shutil
-import signal
 import subprocess
 import tempfile
 
 import pytest
 
-from nginx_program import ALERTS_FILE, REPORTS_VARIABLE
+from nginx_program import ALERTS_FILE, REPORTS_VARIABLE, find_crashes
 
 SANITIZER_DIRECTORY = "sanitizers"
-DEATH = re.compile(r"exited on signal (\d+)")
 UNRESOLVED_FRAME = re.compile(r"^( *#\d+ 0x[0-9a-f]+) +\((/.+)\+(0x[0-9a-f]+)\)", re.M)
 SHOWN_REPORTS_MAX = 3
 
@@ -54,19 +52,18 @@ def take_sanitizer_reports(directory):
     return reports
 
 
-def take_deaths(directory):
-    """SIGKILL is no fault of the process: tests send it, and so does a master process whose children stop too slowly."""
+def take_crashes(directory):
     with (directory / ALERTS_FILE).open("r+", errors="replace") as alerts:
-        lines = alerts.read().splitlines()
+        log = alerts.read()
         alerts.truncate(0)
-    return [line for line in lines if (death := DEATH.search(line)) and int(death[1]) != signal.SIGKILL]
+    return find_crashes(log)
 
 
 def take_reports():
-    """Returns the sanitizer reports and the log lines about deaths since the previous call. A test that causes a crash
+    """Returns the sanitizer reports and the log lines about crashes since the previous call. A test that causes a crash
     on purpose calls this function, so that the crash does not fail the test."""
     directory = pathlib.Path(os.environ[REPORTS_VARIABLE])
-    return take_sanitizer_reports(directory) + take_deaths(directory)
+    return take_sanitizer_reports(directory) + take_crashes(directory)
 
 
 def fail_on_reports():

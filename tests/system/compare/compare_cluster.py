@@ -21,7 +21,7 @@ from cluster import ENVIRONMENT, HIVEMIND, Cluster, hivemind, until
 from compare_application import Application
 from compare_clients import CLOSE_FAILING_PORT, HTTP_PORT, SERVICE, SITE, TCP_PORT, Clients, fetch
 from generated_config import install_files
-from nginx_program import load_stream_directive, nginx_command
+from nginx_program import find_crashes, load_stream_directive, nginx_command
 from paths import BUILD
 from secure import run_ok
 from web_servers import Webhook
@@ -283,6 +283,8 @@ class Deployment:
         """Returns {column: cell}."""
         for alert in self.alerts:
             print(f"alert at {alert['time']}: {alert['summary']}")
+        crashes = find_crashes((self.cluster.dir / "nginx.log").read_text())
+        assert not crashes, crashes
         check_delay(self.clients.longest_stall_s, "a request")
         return {"Alerts": self.describe_alerts(), **self.clients.finish(self.started_at, with_times)}
 

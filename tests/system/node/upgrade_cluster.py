@@ -4,7 +4,6 @@ address. The previous release creates all keys and tokens."""
 import contextlib
 import http.client
 import http.server
-import shutil
 import signal
 import socket
 import subprocess
@@ -12,8 +11,8 @@ import threading
 
 import dnsquery
 import previous_release
-import requirements
 from cluster import BUILD, DEADLINE_S, Cluster, Node, free_ports, until
+from nginx_program import nginx_command
 from secure import voters
 
 ZONE = "home.arpa"
@@ -70,7 +69,7 @@ class Proxy(Node):
             key=self.cluster.key, token=self.cluster.nginx_token, join=" ".join(self.cluster.join), address=self.host.address,
             port=self.port, socket=self.socket, http_port=self.cluster.http_port))
         with self.log.open("a") as log:
-            self.process = subprocess.Popen([shutil.which("nginx", path=requirements.PATH), "-p", self.dir, "-c", config], stderr=log)
+            self.process = subprocess.Popen(nginx_command("stderr", "-p", self.dir, "-c", config), stderr=log)
         return self
 
     def stop(self):
