@@ -27,6 +27,7 @@ def test_scenario_with_long_waits(file):
 
 
 @pytest.mark.full
+@pytest.mark.plain_nginx  # nginx loads the modules of the previous release
 def test_previous_release_routes_undeclared_sites_alike():
     """The model, which this release passes, also describes how the previous release selects instances without declarations."""
     directory = pathlib.Path(__file__).parent
