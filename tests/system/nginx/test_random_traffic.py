@@ -23,7 +23,7 @@ from cluster import Cluster, free_ports, until
 from random_backends import make_backends
 from random_changes import Changes, make_certificate
 from random_clients import CLIENT_COUNTS, Client
-from random_protocols import NAMES, Dice
+from random_protocols import NAMES, ZONE, Dice
 from site_cluster import GeneratedProxy
 
 pytestmark = [pytest.mark.plain, pytest.mark.slow, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module"),
@@ -50,6 +50,8 @@ server {
     include /etc/nginx/snippets/hivemind-site.conf;
     proxy_next_upstream error timeout invalid_header http_503 http_404 non_idempotent; proxy_read_timeout 1s;
     error_page 400 414 494 = @again;
+    error_page 413 /too-large;
+    location = /too-large { return 200 "too large"; }
     location @again { proxy_pass http://hivemind_sites; }
     location /raw { proxy_buffering off; proxy_request_buffering off; proxy_pass http://hivemind_sites; }
     location /named { proxy_pass http://named; }
@@ -63,6 +65,7 @@ server {
         proxy_pass http://hivemind_sites;
     }
 }
+server { listen 127.0.0.1:%(inner)d; hivemind_site_rules off; return 200 inner; }
 server {
     server_name orders.corp.internal;
     include /etc/nginx/snippets/hivemind-site.conf;
@@ -71,7 +74,7 @@ server {
     }
 }
 """
-STREAM_PORTS = ["tcp", "tcp_by_name", "tcp_to_tls", "udp", "udp_once"]
+PORT_NAMES = ["inner", "tcp", "tcp_by_name", "tcp_to_tls", "udp", "udp_once"]
 STREAM = """worker_processes 2; worker_shutdown_timeout 3s;
 stream {
     upstream echo { hivemind service=echo close=failing; }
@@ -101,7 +104,7 @@ def tune_asyncio(monkeypatch):
 
 
 def configure_proxy(proxy):
-    proxy.values.update(zip(STREAM_PORTS, free_ports(len(STREAM_PORTS))))
+    proxy.values.update(zip(PORT_NAMES, free_ports(len(PORT_NAMES))))
     main = (proxy.dir / "conf").read_text().replace("events { }", "events { worker_connections 2048; }").replace("access_log off;", "")
     proxy.reload_with({"conf": main, "conf.d/own.conf": HTTP % proxy.values, "stream.conf": STREAM % proxy.values})
 
@@ -118,6 +121,7 @@ async def generate_traffic(node, proxy, dice, seconds):
     for backend in backends:
         await backend.start()
     await asyncio.gather(*(asyncio.to_thread(changes.announce, backend) for backend in backends))
+    changes.run_command("announce", "app", proxy.values["inner"], "--force", "--vhost", f"app.{ZONE}")
 
     end_time = time.monotonic() + seconds
     actors = [changes.interrupt_backends(dice.fork(), end_time)]
