@@ -286,7 +286,9 @@ def test_caddy_and_traefik_guide_works_as_written():
         apply_and_request = recipe.next("sh")  # follows the two recipes, as step 4 says
         host.write("/etc/nginx/conf.d/files.conf", recipe.next("nginx"))
         recipe.run(host)
-        host.run(f"set -e\n{recipe.next('sh')}", text="long secret\nlong secret\n")
+        set_password = recipe.next("sh")
+        for password in "wrong", "long secret":  # the second run replaces the first password
+            host.run(f"set -e\n{set_password}", text=f"{password}\n{password}\n")
         host.write("/etc/nginx/conf.d/password.conf", recipe.next("nginx"))
         recipe.run(host)
         until("all services are served", lambda: {one["service"] for one in read(host, "services") if one["served"]} >= {
@@ -314,12 +316,15 @@ def test_caddy_and_traefik_guide_works_as_written():
 
         host.write("/etc/nginx/conf.d/whoami.conf", "server { listen 8083; hivemind_site_rules off; return 200 user=$http_remote_user; }")
         host.run("systemctl reload nginx && hivemind announce whoami 8083 && hivemind site apply -",
-                 text="sites: [{name: me.example.com, service: whoami, allow: any, login: {service: password, path: /}}]")
+                 text="sites: [{name: me.example.com, service: whoami, allow: any, login: {service: password, path: /check-password}}]")
         until("the application receives the user name",
               lambda: request("/", "-u 'alice:long secret' -H 'Remote-User: root'", "me.example.com").endswith("user=alice"))
 
         host.run("hivemind withdraw password")
         assert status_of("/admin/", "-u 'alice:long secret'") == 502 and status_of("/") == 200
+        host.write("/srv/www/index.html", "public")
+        host.run("hivemind announce password 8081")
+        assert status_of("/admin/") == 502, "a wrong port admits no client"
 
 
 def test_prometheus_guide_works_as_written():
