@@ -286,9 +286,16 @@ static bool read_choice(const struct hm_conf_key *key, const char *text, struct 
         hm_buf_printf(why, "unknown value %s: did you mean '%s'?", HM_QUOTED(text), best);
         return false;
     }
-    hm_buf_printf(why, "unknown value %s: use one of ", HM_QUOTED(text));
+    hm_buf_printf(why, "unknown value %s: use %s", HM_QUOTED(text),
+                  key->choices[1] ? "one of " : "");
     for (const char *const *choice = key->choices; *choice; choice++) {
         hm_buf_printf(why, "%s%s", choice == key->choices ? "" : ", ", *choice);
+    }
+    if (key->child) {
+        hm_buf_append_text(why, ", or a map with the keys ");
+        HM_EACH(key->child->keys, key->child->count, child) {
+            hm_buf_printf(why, "%s%s", child == key->child->keys ? "" : ", ", child->name);
+        }
     }
     return false;
 }

@@ -297,8 +297,9 @@ static uint16_t find_port(const struct hm_container *container,
     }
     const char *ip = label->address ? address_in(container, label->network) : "";
     if (!ip) {
-        item->why = hm_bytes_of_text("--address must be a container network that other machines "
-                                     "can reach (for the network `default`, use PROJECT_default)");
+        item->why = hm_bytes_of_text(
+            "--address must name one of the container's networks, other than the default bridge "
+            "(for Compose's network `default`, use PROJECT_default)");
     } else if (is_open && port && !(label->address && !*ip)) {
         add_published(item, ip, port);
     }

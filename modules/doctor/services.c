@@ -129,7 +129,8 @@ static bool probe_instances(struct hm_doctor *doctor, bool is_nginx)
                 one->host.text, one->addr.port, HM_TEXT(what), HM_IP_TEXT(&one->addr));
             hm_doctor_fix_on(doctor, one->host,
                              "nft list ruleset  # open TCP port %u in this firewall and in any "
-                             "firewall on the path",
+                             "firewall on the path. If the address is on a container bridge, "
+                             "publish the port instead",
                              one->addr.port);
             return false;
         }

@@ -143,7 +143,7 @@ def test_containers_on_macvlan_use_their_own_addresses():
         engine.run("image-1", port, {"hivemind": "shop --address bridge"}, address="127.0.0.9", listens=False)
         engine.run("image-2", port, {"hivemind": "shop --address default"}, network="corp_default", address="127.0.0.9", listens=False)
         engine.run("wrong-1", port, {"hivemind": "shop --address 127.0.0.8"}, network="lan", address="127.0.0.9", listens=False)
-        until("they are told", lambda: all("--address must be a container network" in node.facts().get(f"failing container {name}", "")
+        until("they are told", lambda: all("--address must name one of the container" in node.facts().get(f"failing container {name}", "")
                                            for name in ("image-1", "image-2", "wrong-1")))
         assert seen() == {"127.0.0.8": "served"}
         # A container that runs gets a network, when all that its start had asked for is told.

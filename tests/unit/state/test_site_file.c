@@ -13,7 +13,7 @@ TEST(an_invalid_option_is_reported_with_its_line)
         const char *keys;
         const char *message;
     } rows[] = {
-        {"login: sso", "none"},
+        {"login: sso", "use none, or a map with the keys service, path"},
         {"login: {service: sso}", "path"},
         {"login: {service: sso, path: check}", "must be a path"},
         {"login: {service: sso, path: '/a b'}", "must be a path"},
