@@ -115,7 +115,10 @@ class Resolver:
         return "timeout"
 
     def describe(self):
-        return ", ".join(answer for answer, _ in itertools.groupby(future.result() for future in self.responses))
+        """Omits repetitions, because the answer can briefly change back while the observers notice the end of a pause."""
+        answers = [future.result() for future in self.responses]
+        distinct = list(dict.fromkeys(answers))
+        return ", ".join(distinct if distinct[-1] == answers[-1] else [*distinct, answers[-1]])
 
 
 class SlowRequest:

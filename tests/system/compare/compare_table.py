@@ -27,7 +27,7 @@ of instances. The first instance runs on h1. A dash means that the row has no su
 - **GET, POST:** short requests, two per second and one per second. `failures` means that some requests failed or took 15 seconds, and
   `down` that the last 15 requests failed.
 - **Sticky session:** a session that began on h1 is `kept` on that host, has `moved`, or is `down` at the end.
-- **DNS:** the successive answers for the service.
+- **DNS:** the different answers for the service in the order of their first appearance, and then the last answer.
 - **Alerts:** the number and the kinds of the alerts that the webhook received, without the events for their ends.
 
 {requests}
