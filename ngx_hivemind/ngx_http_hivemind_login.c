@@ -191,6 +191,14 @@ static bool has_body_to_discard(const ngx_http_upstream_headers_in_t *answer)
     return !answer->connection_close && (answer->chunked || has_small_body);
 }
 
+/* A server with Nagle's algorithm sends its body only after the headers were acknowledged, and the
+ * kernel would delay that acknowledgment by 40 ms. */
+static void acknowledge_headers(const ngx_connection_t *connection)
+{
+    const int on = 1;
+    (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
+}
+
 static void begin_body(ngx_http_request_t *r)
 {
     struct check *check = r->post_subrequest->data;
@@ -198,6 +206,9 @@ static void begin_body(ngx_http_request_t *r)
     /* Without a connection, the headers are those of nginx's own error page. */
     if (!upstream || !upstream->peer.connection || !has_body_to_discard(&upstream->headers_in)) {
         return;
+    }
+    if (upstream->buffer.pos == upstream->buffer.last) { /* no byte of the body has arrived */
+        acknowledge_headers(upstream->peer.connection);
     }
     r->header_only = 0;
     upstream->buffering = 0; /* needs neither further buffers nor a file */

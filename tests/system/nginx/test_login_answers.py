@@ -3,8 +3,10 @@
 import concurrent.futures
 import http.server
 import re
+import socket
 import subprocess
 import threading
+import time
 
 import pytest
 
@@ -59,6 +61,19 @@ def close_after(data):
     return write
 
 
+def refuse_in_two_writes(handler):
+    """With Nagle's algorithm, the body waits until nginx has acknowledged the headers."""
+    handler.connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 0)
+    handler.wfile.write(b"HTTP/1.1 401 Unauthorized\r\nContent-Length: 6\r\n\r\n")
+    handler.wfile.write(b"secret")
+
+
+def time_refusal(proxy, cookie):
+    start = time.monotonic()
+    assert proxy.get(WIKI, Cookie=cookie) == "401"
+    return time.monotonic() - start
+
+
 def start_wiki(sites, answers):
     """Returns an nginx whose connections to the login service do not expire during the test."""
     LoginService.answers = answers
@@ -87,7 +102,7 @@ def test_the_body_of_an_answer_costs_no_connection_and_reaches_no_client():
               "endless": repeat(CHUNKED, b"6000\r\n%s\r\n" % (b"secret" * 0x1000)), "slow": repeat(CHUNKED, b"6\r\nsecret\r\n", 0.05),
               "extension": repeat(CHUNKED + b"6;", b"secret", 0.05)}
     with Sites() as sites:
-        proxy = start_wiki(sites, complete | broken)
+        proxy = start_wiki(sites, complete | broken | {"nagle": refuse_in_two_writes})
         for cookie in complete:
             LoginService.ports.clear()
             for _ in range(10):
@@ -95,6 +110,7 @@ def test_the_body_of_an_answer_costs_no_connection_and_reaches_no_client():
                     response = connection.makefile().read()
                 assert response.split()[1] == {"refused": "401", "missing": "502"}.get(cookie, "200") and "secret" not in response, response
             assert len(set(LoginService.ports)) <= 3, cookie  # on a loaded machine, a body can be late
+        until("three checks avoid the 40 ms of a delayed acknowledgment", lambda: all(time_refusal(proxy, "nagle") < 0.039 for _ in range(3)))
 
         LoginService.ports.clear()
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
