@@ -354,6 +354,7 @@ configure_sanitized() {
         echo "build.sh: building without nginx, because its source is not available; the nginx tests will run without sanitizers" >&2
         rm -f build-san/ngx_hivemind/ngx_*.so build-san/tests/system/nginx/nginx
     fi
+    rm -rf build-san/nginx # links of an earlier version, through which `hivemind dev` would find the instrumented module
     CC=gcc configure build-san -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1 -Dwerror=false \
         -Dnginx_src="${tree:-none}" -Dnginx_options="$(nginx_options) $(nginx_path_options)" "$@"
 }

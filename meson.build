@@ -66,9 +66,11 @@ layout = [
   'bin/hivemind-lite=core/lite/hivemind-lite',
   'modules/dns.so=modules/dns/dns.so',
   'modules/dns.control.so=dns_processor/dns.control.so',
-  'nginx/ngx_hivemind.so=ngx_hivemind/ngx_hivemind.so',
-  'nginx/ngx_stream_hivemind.so=ngx_hivemind/ngx_stream_hivemind.so',
 ]
+# `hivemind dev` loads the module in nginx/ into the installed nginx, which cannot load instrumented code.
+if get_option('b_sanitize') == 'none'
+  layout += ['nginx/ngx_hivemind.so=ngx_hivemind/ngx_hivemind.so', 'nginx/ngx_stream_hivemind.so=ngx_hivemind/ngx_stream_hivemind.so']
+endif
 
 subdir('ngx_hivemind/nginx')
 

@@ -9,7 +9,7 @@ BUILD = pathlib.Path(os.environ.get("HIVEMIND_BUILD") or ROOT / "build").resolve
 PLAIN_BUILD = pathlib.Path(os.environ.get("HIVEMIND_PLAIN_BUILD") or BUILD).resolve()
 # The build of the nginx modules. A build with sanitizers also has its own nginx (nginx_program.py).
 NGINX_BUILD = pathlib.Path(os.environ.get("HIVEMIND_NGINX_BUILD") or BUILD).resolve()
-NGINX_MODULE = (NGINX_BUILD / "nginx" / "ngx_hivemind.so").resolve()
-NGINX_STREAM_MODULE = NGINX_BUILD / "nginx" / "ngx_stream_hivemind.so"
+NGINX_MODULE = NGINX_BUILD / "ngx_hivemind" / "ngx_hivemind.so"
+NGINX_STREAM_MODULE = NGINX_BUILD / "ngx_hivemind" / "ngx_stream_hivemind.so"
 CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
 INCLUDE_FLAGS = [f"-I{ROOT}", f"-I{ROOT}/core/include", f"-I{BUILD}/core/include"]

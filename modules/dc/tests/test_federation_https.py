@@ -11,12 +11,12 @@ import pytest
 from cluster import until
 from federation_cluster import assert_output, site, three
 from nginx_program import nginx_command
-from paths import NGINX_BUILD
+from paths import NGINX_MODULE
 
 pytestmark = [pytest.mark.plain, pytest.mark.sanitized_nginx, pytest.mark.namespaces("net"), pytest.mark.needs("mounts", "uacme")]
 
 # nginx as `init` sets it up, as much of it as an authority sees.
-NGINX = """load_module %(build)s/nginx/ngx_hivemind.so;
+NGINX = """load_module %(module)s;
 user root; pid %(dir)s/pid; error_log %(dir)s/log; events { }
 hivemind { name nginx; key_file %(key)s; token_file %(token)s; join %(join)s; listen 9611; state %(dir)s/state; socket %(dir)s/socket; }
 http {
@@ -53,7 +53,7 @@ def test_every_dc_answers_the_acme_challenges_of_the_others():
             assert_output(dc.dc("gip", "add", "shop.example", "--service", "web"), "shop.example is a GIP")
             own = directory / str(number)
             (own / "state").mkdir(parents=True)
-            (own / "conf").write_text(NGINX % {"build": NGINX_BUILD, "dir": own, "key": dc.key, "token": dc.nginx_token, "join": dc.namespaces[0].address})
+            (own / "conf").write_text(NGINX % {"module": NGINX_MODULE, "dir": own, "key": dc.key, "token": dc.nginx_token, "join": dc.namespaces[0].address})
             server = subprocess.Popen([*dc.namespaces[0].inside, *nginx_command("stderr", "-c", own / "conf", "-g", "daemon off;")])
             stack.callback(server.wait)
             stack.callback(server.terminate)

@@ -11,11 +11,11 @@ import pytest
 
 from cluster import DEADLINE_S, free_ports, generate_keys, until
 from nginx_program import load_stream_directive, nginx_command, nginx_version
-from paths import NGINX_BUILD, NGINX_STREAM_MODULE
+from paths import NGINX_MODULE, NGINX_STREAM_MODULE
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
 
-CONFIG = """load_module {build}/nginx/ngx_hivemind.so; {modules}
+CONFIG = """load_module {module}; {modules}
 pid {dir}/pid; error_log stderr; events {{ }}
 hivemind {{ name test; key_file {dir}/key; token_file {dir}/nginx.token; listen 127.0.0.1:{node}; state {dir}/state; socket {dir}/socket; sites off; }}
 http {{
@@ -38,7 +38,7 @@ def nginx_directory():
 
 def write_config(directory, http_block, rest="", modules=""):
     """Returns the command that runs nginx with the configuration."""
-    (directory / "nginx.conf").write_text(CONFIG.format(build=NGINX_BUILD, dir=directory, node=free_ports(1)[0], http=http_block,
+    (directory / "nginx.conf").write_text(CONFIG.format(module=NGINX_MODULE, dir=directory, node=free_ports(1)[0], http=http_block,
                                                         rest=rest, modules=modules))
     return nginx_command("stderr", "-c", directory / "nginx.conf", "-g", "daemon off;")
 
