@@ -1,6 +1,7 @@
 """Runs the code blocks of docs/how-to/rolling-upgrade.md on the nodes of an UpgradeCluster. The hivemind commands are real.
 systemd and APT are simulated; tests/system/install/test_procedures_under_load.py runs the same blocks with the real packages."""
 
+import re
 import shlex
 
 from cluster import BUILD, hivemind, until
@@ -75,6 +76,8 @@ class Operator:
         if line == "systemctl mask --now hivemind":
             self.masked.add(node)
             assert node.stop() == 0
+        elif line == "systemctl stop hivemind":
+            assert node.stop() == 0
         elif line == "systemctl unmask hivemind":
             self.masked.remove(node)
         elif line == "systemctl start hivemind":
@@ -116,11 +119,12 @@ class Operator:
         self.run_section("Before the new feature level is committed", *nodes)
 
     def roll_back_after_finalization(self):
-        """For a cluster whose machines are all control nodes, and that has no dataset."""
-        _, stop, downgrade, restore, start, _ = read_blocks(PAGE, "After the new feature level is committed")
-        controls = self.cluster.controls
-        self.run(stop, *controls)
-        self.run(downgrade, *controls)
-        self.run(restore, controls[0])
-        self.run(start, *controls)
+        """For a cluster whose machines are all control nodes, and that has no dataset and no virtual IP."""
+        save, _, stop, restore, start, downgrade, _ = read_blocks(PAGE, "After the new feature level is committed")
+        first, *others = self.cluster.controls
+        self.run(re.sub("\n.*DATASET.*", "", save), first)
+        self.run(stop, *others)
+        self.run(restore, first)
+        self.run(start, *others)
         self.cluster.await_health()
+        self.run(downgrade, *others)
