@@ -487,11 +487,12 @@ def ldns(tree):
 
 
 def sleeps(tree):
-    """Tests wait for conditions: C tests never sleep, and scripts poll at intervals below one second. Benchmarks and
-    the comparison of releases are exempt, because they measure over a period of time."""
+    """Tests wait for conditions: C tests never sleep, and scripts poll at intervals below one second. Benchmarks, the
+    comparison of releases and the procedures under load are exempt, because they measure over a period of time."""
+    exempt = ("tests/tidy", "tests/system/compare/", "tests/system/install/test_procedures_under_load.py")
     script = re.compile(r"(?<![\w./-])(?:time\.)?sleep(?:\s+|\()(?!\"?0?\.\d)[\w\"'$.]")
     for path, text in tree.text.items():
-        if not is_test(path) or path.startswith(("tests/tidy", "tests/system/compare/")) or "tests/bench/" in path:
+        if not is_test(path) or path.startswith(exempt) or "tests/bench/" in path:
             continue
         if path in tree.code:
             for at, name in calls_in(tree.code[path], ["sleep", "usleep", "nanosleep"]):

@@ -3,8 +3,6 @@ placeholders are replaced. The packages are those of `./build.sh deb`."""
 
 import contextlib
 import http.client
-import json
-import re
 
 import pytest
 
@@ -12,15 +10,13 @@ import machine
 from cluster import until
 from dnsquery import A, NOERROR, lookup
 from manual_blocks import read_blocks
+from packaged_machines import COMMAND_S, PACKAGES, SETTLE_S, collect_status, install, run_block
 
 pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
-PACKAGES = machine.BUILD / "deb"
 RESTORE, ROTATION = "how-to/backup-and-restore.md", "security/rotate-cluster-key.md"
 ZONE = "home.arpa"
 NGINX_SITES = "/etc/nginx/conf.d/hivemind.conf"
-COMMAND_S = 300
-SETTLE_S = 90
 
 
 @pytest.fixture(name="boot")
@@ -32,23 +28,7 @@ def boot_fixture():
         yield lambda number: stack.enter_context(machine.Machine(f"srv-{number}", f"10.9.0.{number}"))
 
 
-# ---- the manual ----
-
-def run_block(block, *hosts, text=None):
-    """Runs the block on each machine in turn, and returns the output of the last machine."""
-    for host in hosts:
-        script = re.sub(r"\bNAME\b", host.name, block)
-        done = host.run(f"set -e\ncd\n{script}", timeout=COMMAND_S, text=text)
-        print(f"{host.name}# {script}\n{done.stdout}{done.stderr}", flush=True)
-    return done.stdout
-
-
 # ---- the cluster ----
-
-def install(host, packages, directory):
-    host.put(packages, directory)
-    host.run(f"cd {directory} && apt-get install -y nginx ./hivemind_*.deb ./libnginx-mod-http-hivemind_*.deb", timeout=COMMAND_S)
-
 
 def start_application(host):
     host.write("/etc/nginx/conf.d/application.conf", "server { listen 8080; return 200 shop; }\n")
@@ -90,17 +70,6 @@ def proxies(host, name):
     return False
 
 
-def read_status(host, suffix=""):
-    """Returns the details of the daemon or, with the suffix -nginx, of the nginx node. Waits until the node is healthy."""
-    command = f"hivemind status --all --format json --socket /run/hivemind/{host.name}{suffix}.sock"
-    until(f"{host.name}{suffix} is healthy", lambda: host.run(command, check=False).returncode == 0, SETTLE_S)
-    return json.loads(host.run(command, check=False).stdout)["details"]
-
-
-def read_epochs(*hosts):
-    return {read_status(host, suffix)["epoch"] for host in hosts for suffix in ("", "-nginx")}
-
-
 def count_voters(host):
     return host.run("hivemind control status", check=False).stdout.count(" yes ")
 
@@ -109,7 +78,7 @@ def await_cluster(controls, workers):
     """Waits until all nodes follow one control plane, and serve what create_cluster() has registered."""
     hosts = controls + workers
     until("all control nodes vote", lambda: count_voters(controls[0]) == len(controls), SETTLE_S)
-    until("all nodes have one epoch", lambda: len(read_epochs(*hosts)) == 1, SETTLE_S)
+    until("all nodes have one epoch", lambda: len(collect_status("epoch", *hosts)) == 1, SETTLE_S)
     for host in hosts:
         until(f"{host.name} has the record", lambda: resolves(host, "mail"), SETTLE_S)
         for other in hosts:
