@@ -1,0 +1,309 @@
+"""Measures the CPU time per request of nginx with the generated configuration, beside a static nginx and HAProxy.
+
+Each proxy has one worker, and all proxies use the same backends. The proxies receive their load at the same time and on the same
+core, so the scheduler interleaves them, and a change in the machine's speed affects all of them alike. A figure is the median of
+several rounds. It includes the user and the system time of all processes of a proxy, and thus Hivemind's node process."""
+
+import argparse
+import concurrent.futures
+import contextlib
+import dataclasses
+import itertools
+import os
+import pathlib
+import re
+import resource
+import socket
+import ssl
+import statistics
+import subprocess
+
+import namespaces
+from cluster import DEADLINE_S, Cluster, hivemind, until
+from figures import Figures
+from generated_config import SITES
+from nginx_program import nginx_command
+from processes import cpu_seconds
+from site_cluster import GeneratedProxy
+from site_file import apply, site
+
+ZONE = "corp.internal"
+SHOP, WIKI = f"shop.{ZONE}", f"wiki.{ZONE}"
+CONNECTIONS = 32
+CONNECTIONS_MAX = 4096  # of each proxy and of the backends
+HANDSHAKES_PER_ROUND = 500
+SITES_PER_COMMIT = 1000
+LARGE_KEEPALIVE = 1024
+TLS_NAMES = [f"site-{number}.{ZONE}" for number in range(5000)]
+
+# The benchmark has its own network namespace. These ports are below those that free_ports() gives to the generated nginx.
+NODE_PORT, LOGIN_PORT, SHOP_PORTS = 9610, 4180, (8001, 8002, 8003)
+BUSY_SERVICES = {f"app-{number}": 7000 + number for number in range(250)}
+STATIC_PORTS, HAPROXY_PORTS = (8080, 8443), (9080, 9443)  # HTTP and HTTPS
+
+TLS_PROTOCOLS = "ssl_protocols TLSv1.2 TLSv1.3;"
+EVENTS = f"events {{ worker_connections {CONNECTIONS_MAX}; }}"
+NGINX_CONFIG = """
+daemon off; user root; pid %(path)s.pid; error_log stderr; %(events)s
+http {
+    access_log off;
+    client_body_temp_path %(path)s.t; proxy_temp_path %(path)s.t; fastcgi_temp_path %(path)s.t; uwsgi_temp_path %(path)s.t; scgi_temp_path %(path)s.t;
+    %(http)s
+}
+"""
+STATIC_SETTINGS = """
+    %(protocols)s ssl_certificate %(certificate)s; ssl_certificate_key %(certificate)s;
+    server_names_hash_max_size 4096;
+    map $http_upgrade $connection_upgrade { default upgrade; '' ''; }
+    proxy_http_version 1.1;
+    proxy_set_header Host $host;
+    proxy_set_header Upgrade $http_upgrade;
+    proxy_set_header Connection $connection_upgrade;
+    proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
+    proxy_set_header X-Forwarded-Proto $scheme;
+"""
+HAPROXY_SETTINGS = """
+global
+    nbthread 1
+    maxconn %(connections)d
+defaults
+    mode http
+    timeout connect 3s
+    timeout client 60s
+    timeout server 60s
+    http-reuse always
+frontend sites
+    bind 127.0.0.1:%(http)d
+    bind 127.0.0.1:%(tls)d ssl crt %(certificate)s
+    option forwardfor
+    http-request set-header X-Forwarded-Proto %%[ssl_fc,iif(https,http)]
+    use_backend %%[req.hdr(host),lower,map(%(map)s,shop)]
+"""
+# A script for wrk, which requests the hosts in its arguments in turn.
+WRK_SCRIPT = """
+local requests, position = {}, 0
+function init(hosts)
+    for index, host in ipairs(hosts) do requests[index] = wrk.format("GET", "/", {Host = host}) end
+end
+function request()
+    position = position % #requests + 1
+    return requests[position]
+end
+"""
+
+
+@dataclasses.dataclass
+class Candidate:
+    """A running proxy."""
+    process: subprocess.Popen
+    http_port: int
+    tls_port: int
+
+    def read_cpu_seconds(self):
+        pid = self.process.pid
+        return cpu_seconds([pid, *pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()])
+
+
+def is_listening(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+def start_server(stack, command, port):
+    process = stack.enter_context(subprocess.Popen(command))
+    stack.callback(process.terminate)
+    until(f"{command[0]} listens", lambda: is_listening(port))
+    return process
+
+
+def start_nginx(stack, path, http_block, port):
+    path.write_text(NGINX_CONFIG % {"path": path, "events": EVENTS, "http": http_block})
+    return start_server(stack, nginx_command("stderr", "-c", path), port)
+
+
+def start_backends(stack, directory):
+    """Starts the applications, and a login service that admits every client with a short body."""
+    listen = "".join(f"listen {port}; " for port in (LOGIN_PORT, *SHOP_PORTS, *BUSY_SERVICES.values()))
+    start_nginx(stack, directory / "backends.conf", f'server {{ {listen} return 200 "hello"; }}', LOGIN_PORT)
+
+
+def list_services():
+    """Returns {service: its ports}."""
+    return {"shop": SHOP_PORTS, **{name: [port] for name, port in BUSY_SERVICES.items()}}
+
+
+def start_static_nginx(stack, directory, certificate):
+    """Each service has its own upstream and server. The first server is the default, and so receives TLS_NAMES."""
+    http_port, tls_port = STATIC_PORTS
+    config = STATIC_SETTINGS % {"protocols": TLS_PROTOCOLS, "certificate": certificate}
+    for name, ports in list_services().items():
+        servers = "".join(f"server 127.0.0.1:{port}; " for port in ports)
+        config += (f"upstream {name} {{ {servers} keepalive 64; keepalive_timeout 1s; }}\n"
+                   f"server {{ listen {http_port}; listen {tls_port} ssl; server_name {name}.{ZONE}; location / {{ proxy_pass http://{name}; }} }}\n")
+    return Candidate(start_nginx(stack, directory / "static.conf", config, http_port), http_port, tls_port)
+
+
+def start_haproxy(stack, directory, certificate):
+    http_port, tls_port = HAPROXY_PORTS
+    host_map = directory / "hosts.map"
+    host_map.write_text("".join(f"{name}.{ZONE} {name}\n" for name in list_services()))
+    config = HAPROXY_SETTINGS % {"connections": CONNECTIONS_MAX, "http": http_port, "tls": tls_port, "certificate": certificate, "map": host_map}
+    for name, ports in list_services().items():
+        config += f"backend {name}\n" + "".join(f"    server s{port} 127.0.0.1:{port}\n" for port in ports)
+    (directory / "haproxy.conf").write_text(config)
+    return Candidate(start_server(stack, ["/usr/sbin/haproxy", "-db", "-f", directory / "haproxy.conf"], http_port), http_port, tls_port)
+
+
+def start_node(cluster):
+    services = [f"{{name: {name}, port: {port}, vhosts: [{name}.{ZONE}], check: {{none: true}}}}"
+                for name, ports in list_services().items() for port in ports]
+    services += [f"{{name: site, port: {port}}}" for port in SHOP_PORTS]  # for the declared sites
+    services += [f"{{name: wiki, port: {port}}}" for port in SHOP_PORTS]
+    services += [f"{{name: sso, port: {LOGIN_PORT}}}"]
+    node = cluster.add("c1", NODE_PORT, "control, dns, host",
+                       f"control: {{bootstrap: true}}\ndns: {{listen: [127.0.0.1], zones: [{{name: {ZONE}}}]}}\n"
+                       f"services: [{', '.join(services)}]\n").start()
+    until("the node is ready", node.is_healthy)
+    return node
+
+
+def start_generated_nginx(stack, cluster, name, keepalive=None):
+    """Returns a GeneratedProxy. `keepalive` replaces the value in the generated upstream."""
+    proxy = stack.enter_context(GeneratedProxy(cluster, name, NODE_PORT))
+    files = {"conf": (proxy.dir / "conf").read_text().replace("events { }", EVENTS), "conf.d/tls.conf": TLS_PROTOCOLS}
+    if keepalive:
+        files[SITES], count = re.subn(r"keepalive \d+;", f"keepalive {keepalive};", (proxy.dir / SITES).read_text())
+        assert count == 1
+    proxy.reload_with(files)
+    until("nginx serves the services", lambda: all(proxy.get(f"{service}.{ZONE}") == "200 hello" for service in list_services()))
+    return proxy
+
+
+def as_candidate(proxy):
+    return Candidate(proxy.process, proxy.values["http"], proxy.values["tls"])
+
+
+def create_certificate(directory):
+    """Returns a file with a wildcard certificate and its key."""
+    path = directory / "wildcard.pem"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "60",
+                    "-subj", "/CN=wildcard", "-addext", f"subjectAltName=DNS:*.{ZONE}", "-keyout", path, "-out", path],
+                   check=True, capture_output=True)
+    return path
+
+
+class Clients:
+    """The load generators. send_requests() and send_handshakes() return the number of requests, all of which must succeed."""
+
+    def __init__(self, directory, certificate):
+        self.script = directory / "hosts.lua"
+        self.script.write_text(WRK_SCRIPT)
+        self.context = ssl.create_default_context(cafile=certificate)
+        self.names = itertools.cycle(TLS_NAMES)
+
+    def send_requests(self, candidate, hosts):
+        report = subprocess.run(["wrk", "--threads", "1", "--connections", str(CONNECTIONS), "--duration", "2s", "--timeout", "10s",
+                                 "--script", self.script, f"http://127.0.0.1:{candidate.http_port}", "--", *hosts],
+                                check=True, capture_output=True, text=True).stdout
+        assert "Non-2xx" not in report and "Socket errors" not in report, report
+        return int(re.search(r"(\d+) requests in", report)[1])
+
+    def send_tls_request(self, candidate, name):
+        """Sends one request on a new connection, with a full handshake."""
+        with socket.create_connection(("127.0.0.1", candidate.tls_port), DEADLINE_S) as plain:
+            plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            with self.context.wrap_socket(plain, server_hostname=name) as connection:
+                connection.sendall(f"GET / HTTP/1.1\r\nHost: {name}\r\nConnection: close\r\n\r\n".encode())
+                response = connection.recv(4096)
+        assert response.startswith(b"HTTP/1.1 200"), response
+
+    def send_handshakes(self, candidate):
+        names = list(itertools.islice(self.names, HANDSHAKES_PER_ROUND))
+        with concurrent.futures.ThreadPoolExecutor(CONNECTIONS) as pool:
+            return len(list(pool.map(lambda name: self.send_tls_request(candidate, name), names)))
+
+    def trusts(self, candidate):
+        try:
+            self.send_tls_request(candidate, TLS_NAMES[0])
+        except ssl.SSLCertVerificationError:
+            return False
+        return True
+
+
+def measure_together(rounds, *loads):
+    """Each load is a candidate, a function that sends requests, and further arguments of that function. Returns the
+    microseconds of CPU time per request for each load."""
+    def measure(load):
+        candidate, send, *arguments = load
+        before = candidate.read_cpu_seconds()
+        count = send(candidate, *arguments)
+        return 1e6 * (candidate.read_cpu_seconds() - before) / count
+
+    with concurrent.futures.ThreadPoolExecutor(len(loads)) as pool:
+        results = [list(pool.map(measure, loads)) for _ in range(rounds)]
+    return [statistics.median(column) for column in zip(*results)]
+
+
+def run_workloads(stack, rounds):
+    cluster = stack.enter_context(Cluster())
+    certificate = create_certificate(cluster.dir)
+    clients = Clients(cluster.dir, certificate)
+    start_backends(stack, cluster.dir)
+    static = start_static_nginx(stack, cluster.dir, certificate)
+    haproxy = start_haproxy(stack, cluster.dir, certificate)
+    node = start_node(cluster)
+    proxy = start_generated_nginx(stack, cluster, "generated")
+    generated = as_candidate(proxy)
+    enlarged = as_candidate(start_generated_nginx(stack, cluster, "enlarged", LARGE_KEEPALIVE))
+    figures = Figures("All processes run on one core.",
+                      f"Each proxy has one worker or thread, no access log, and a limit of {CONNECTIONS_MAX} connections.",
+                      "The static nginx has `keepalive 64` in the upstream of each service, and HAProxy has `http-reuse always`.",
+                      "For the login, the static nginx checks no login.",
+                      "TLS uses version 1.3, an ECDSA certificate with P-256, and OpenSSL without its configuration file.")
+
+    def add_rows(name, value, static_value, haproxy_value=None, goal=None):
+        figures.add(name, value, "µs", peer="static nginx", peer_value=static_value, times=goal)
+        if haproxy_value:
+            figures.add(name, value, "µs", peer="HAProxy", peer_value=haproxy_value)
+
+    loads = [(candidate, clients.send_requests, [SHOP]) for candidate in (generated, static, haproxy)]
+    add_rows("one site", *measure_together(rounds, *loads), goal=1.25)
+
+    hosts = [f"{name}.{ZONE}" for name in BUSY_SERVICES]
+    loads = [(candidate, clients.send_requests, hosts) for candidate in (generated, enlarged, static, haproxy)]
+    default_value, enlarged_value, *peer_values = measure_together(rounds, *loads)
+    add_rows(f"{len(hosts)} busy services", default_value, *peer_values)
+    add_rows(f"{len(hosts)} busy services, keepalive {LARGE_KEEPALIVE}", enlarged_value, *peer_values)
+
+    apply(node, site(WIKI, "wiki", login={"service": "sso", "path": "/check"}))
+    loads = [(generated, clients.send_requests, [WIKI]), (static, clients.send_requests, [SHOP])]
+    add_rows("login whose answer has a body", *measure_together(rounds, *loads), goal=2.3)
+
+    for first in range(0, len(TLS_NAMES), SITES_PER_COMMIT):
+        apply(node, *(site(name, "site") for name in TLS_NAMES[first:first + SITES_PER_COMMIT]))
+    until("the certificate is stored", lambda: hivemind("https", "add", certificate, certificate, "--socket", proxy.dir / "socket").returncode == 0)
+    until("nginx serves the certificate", lambda: clients.trusts(generated))
+    loads = [(candidate, clients.send_handshakes) for candidate in (generated, static, haproxy)]
+    add_rows(f"TLS handshake and request, {len(TLS_NAMES)} names", *measure_together(rounds, *loads), goal=1.25)
+    return figures
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="bench proxy_cpu", description=__doc__)
+    parser.add_argument("--rounds", type=int, default=5, help="measurements of each workload (default: 5)")
+    parser.add_argument("--json", metavar="FILE", help="also write the results to this file")
+    options = parser.parse_args()
+    namespaces.enter()
+    # Waking a process on another core is expensive, so the figures would depend on where the scheduler places each process.
+    os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
+    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (min(files_max, 4 * CONNECTIONS_MAX), files_max))
+    with contextlib.ExitStack() as stack:
+        figures = run_workloads(stack, options.rounds)
+    print(figures.table())
+    if options.json:
+        figures.write(options.json)
+
+
+if __name__ == "__main__":
+    main()
