@@ -150,7 +150,8 @@ def machine(name, packages=None):
 def fetch_site():
     """Status, and the container that answered."""
     connection = http.client.HTTPConnection(ADDRESS, 80, timeout=10)
-    connection.request("GET", "/", headers={"Host": SITE})
+    # nginx then closes first, so a long load does not use up the client's ports.
+    connection.request("GET", "/", headers={"Host": SITE, "Connection": "close"})
     reply = connection.getresponse()
     return reply.status, reply.read().decode()
 
