@@ -1,4 +1,5 @@
 #include "ngx_hivemind/ngx_http_hivemind_certificates.h"
+#include "ngx_hivemind/ngx_http_hivemind_location.h"
 
 #include "ngx_hivemind/ngx_hivemind.h"
 
@@ -114,18 +115,20 @@ ngx_int_t ngx_http_hivemind_follow_certificates(ngx_conf_t *cf,
     }
     ngx_hivemind_need_block(cf);
     ngx_hivemind_conf_of(cf->cycle)->has_certificates = true;
+    ngx_http_hivemind_get_server_settings(server)->uses_certificates = true;
     SSL_CTX_set_cert_cb(ssl->ssl.ctx, set_certificate, NULL);
     return NGX_OK;
 }
 
 #endif
 
-bool ngx_http_hivemind_serves_certificate(ngx_str_t name)
+bool ngx_http_hivemind_serves_certificate(const ngx_http_request_t *r)
 {
 #if (NGX_HTTP_SSL)
     HM_LOCAL_KEY(text);
-    const struct hm_bytes site = {name.data, name.len};
-    return ngx_hivemind_conf_of((ngx_cycle_t *)ngx_cycle)->has_certificates &&
+    const ngx_http_core_srv_conf_t *server = ngx_http_get_module_srv_conf(r, ngx_http_core_module);
+    const struct hm_bytes site = {r->headers_in.server.data, r->headers_in.server.len};
+    return ngx_http_hivemind_get_server_settings(server)->uses_certificates &&
            hm_certificate_choose(&ngx_hivemind_certificates, site, &text) > hm_wall_ms();
 #else
     return false;

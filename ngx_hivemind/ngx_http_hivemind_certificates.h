@@ -11,6 +11,6 @@
 /* Called when the configuration is complete, for each server with TLS. */
 ngx_int_t ngx_http_hivemind_follow_certificates(ngx_conf_t *cf,
                                                 const ngx_http_core_srv_conf_t *server);
-/* Returns true if a server of this nginx uses the cluster's certificates, and one of them is an
- * unexpired certificate for the host name. */
-bool ngx_http_hivemind_serves_certificate(ngx_str_t name);
+/* Returns true if the request's server uses the cluster's certificates, and has an unexpired
+ * certificate for the request's host name. Another server may listen on any port. */
+bool ngx_http_hivemind_serves_certificate(const ngx_http_request_t *r);

@@ -16,6 +16,8 @@ struct ngx_http_hivemind_location {
     ngx_flag_t site_rules;
     /* Only for a server: one of its locations names an upstream with `hivemind`. */
     bool uses_cluster;
+    /* Only for a server: its `ssl_certificate` is $hivemind_certificate. */
+    bool uses_certificates;
     /* The configured `client_max_body_size`. nginx applies its limit before any handler of the
      * location runs, but a site can have a higher limit. If the location names an upstream with
      * `vhost=`, the module therefore removes nginx's limit, and enforces this value itself. */

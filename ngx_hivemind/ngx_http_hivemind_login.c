@@ -432,7 +432,7 @@ static bool uses_default_http_port(ngx_http_request_t *r)
 static bool needs_https(ngx_http_request_t *r)
 {
     return is_page_request(r) && uses_default_http_port(r) &&
-           ngx_http_hivemind_serves_certificate(r->headers_in.server);
+           ngx_http_hivemind_serves_certificate(r);
 }
 
 static ngx_int_t redirect_to_https(ngx_http_request_t *r)

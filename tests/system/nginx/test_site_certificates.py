@@ -94,5 +94,8 @@ def test_only_a_browser_over_http_is_sent_to_https_before_its_login():
         config = (proxy.dir / "conf.d/hivemind.conf").read_text()
         proxy.reload_with({"hivemind.d/errors.conf": "error_page 307 = @backend; location @backend { proxy_pass http://hivemind_sites; }"})
         assert proxy.get(wiki, Accept="text/html") == f"307 https://{wiki}/"
-        proxy.reload_with({"conf.d/hivemind.conf": "".join(line for line in config.splitlines(True) if " ssl" not in line)})
+        without_tls = "".join(line for line in config.splitlines(True) if " ssl" not in line)
+        other_server = (f"server {{ listen 127.0.0.1:{proxy.values['tls']} ssl; server_name other.corp.internal; return 204;"
+                        " ssl_certificate $hivemind_certificate; ssl_certificate_key $hivemind_certificate_key; }")
+        proxy.reload_with({"conf.d/hivemind.conf": without_tls + other_server})
         assert proxy.get(wiki, **browser) == "200 wiki /"
