@@ -239,7 +239,8 @@ def test_a_mark_ends_only_what_can_be_repeated(nginx, machines):
     assert b"last" in events.got and session.got.endswith(b"ill"), (events.got, session.got)
 
 
-def test_streams_end_when_a_marked_machine_has_rebooted(nginx, machines):
+@pytest.mark.parametrize("is_only_instance", [False, True])
+def test_streams_end_when_a_marked_machine_has_rebooted(nginx, machines, is_only_instance):
     """The machine returns before its removal, and nginx has no data to send that the machine could refuse."""
     well, ill = machines
     vhost = "vhost ill.example ill"
@@ -249,7 +250,8 @@ def test_streams_end_when_a_marked_machine_has_rebooted(nginx, machines):
     until("the requests have arrived", lambda: ill.query("/count") == "2" and events.is_open() and b"first" in events.got)
     ill.reboot()
     assert events.is_open() and session.is_open()
-    expect(nginx.feed(ill.endpoint("ill", "marked"), well.endpoint("ill"), vhost), "ok")
+    others = [] if is_only_instance else [well.endpoint("ill")]
+    expect(nginx.feed(ill.endpoint("ill", "marked"), *others, vhost), "ok")
     until("the stream and the session have ended", lambda: not (events.is_open() or session.is_open()))
 
 
