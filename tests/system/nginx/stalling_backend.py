@@ -21,8 +21,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         elif path.endswith("/queued"):
             backend.turns.acquire()
             self.send_head(200, len(body))
-        elif path.endswith("/begun"):
-            self.send_head(200, len(body))
+        elif path.endswith(("/begun", "/unframed")):
+            self.send_head(200, len(body) if path.endswith("/begun") else None)
             backend.running.wait()
         else:
             backend.running.wait()
@@ -33,7 +33,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def send_head(self, status, length, content_type="text/plain"):
         self.send_response(status)
-        self.send_header("Content-Length", str(length))
+        if length is not None:
+            self.send_header("Content-Length", str(length))
         self.send_header("Content-Type", content_type)
         self.end_headers()
 

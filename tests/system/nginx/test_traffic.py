@@ -116,6 +116,23 @@ def test_errors_without_an_error_status_are_counted():
         assert set(re.findall(r"^hivemind_nginx\w+errors_total\S+ (\d+)", metrics, re.M)) == {"0"}
 
 
+def test_a_timeout_in_the_body_is_an_error_only_if_the_length_is_known():
+    """A response without a length may be a stream, which ends with an idle timeout."""
+    with TrafficCluster() as cluster:
+        port, = free_ports(1)
+        cluster.add_proxy("n1", f"""access_log off;
+            server {{ listen 127.0.0.1:{port}; location / {{ proxy_pass http://named; proxy_read_timeout 2s; }} }}""")
+        backend = StallingBackend(cluster, "backend")
+        for service in "unframed", "begun":
+            cluster.run("announce", service, backend.port, "--check", "none")
+            with socket.create_connection(("127.0.0.1", port), 30) as client:
+                client.sendall(f"GET /{service}?service={service} HTTP/1.0\r\n\r\n".encode())
+                while client.recv(4096):
+                    pass
+        until("the requests are counted", lambda: {one["service"]: (one["requests"], one["errors"]) for one in cluster.get("/traffic")["services"]}
+              == {"unframed": (1, 0), "begun": (1, 1)})
+
+
 def test_requests_without_a_working_instance_send_no_error_alert():
     with TrafficCluster() as cluster:
         proxy = cluster.add_proxy("n1")
