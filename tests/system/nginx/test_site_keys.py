@@ -57,7 +57,7 @@ class Backend(http.server.BaseHTTPRequestHandler):
 
 class LoginService(Backend):
     """/check admits the user in the cookie `session`, or only the user in its query. Some user names select a failure.
-    /sso/start signs in as alice."""
+    The user `held` gets status 401 after `release`. /sso/start signs in as alice."""
     FAILURES = {"garbage": b"welcome\n", "closed": b"", "truncated": b"HTTP/1.1 200 OK\r\nRemote-User: a\r\n",
                 "malformed": b"HTTP/1.1 200 OK\r\n\0: x\r\n\r\n"}
 
@@ -70,6 +70,9 @@ class LoginService(Backend):
             self.wfile.write(self.FAILURES[user])
         elif user.isdigit():
             self.reply(int(user), ("X-Accel-Redirect", "/hooks"))
+        elif user == "held":
+            self.release.wait(60)
+            self.reply(401)
         elif not user:
             self.reply(401)
         elif self.query.get("user", user) != user:
@@ -245,6 +248,23 @@ def test_nothing_keeps_a_browser_from_signing_in():
             assert (proxy.headers["Cache-Control"], "Expires" in proxy.headers) == (expected, user == "alice"), (path, user)
         _, url = proxy.get(WIKI, f"/page?{'a,' * 3000}", Accept="text/html").split()
         assert proxy.get(WIKI, url.removeprefix(f"http://{WIKI}")) == "302 /"
+
+
+def test_a_check_keeps_its_sign_in_page_while_the_site_changes(monkeypatch):
+    old_page, new_page = "https://id.example/start", "https://accounts.example/sign-in"
+    monkeypatch.setattr(LoginService, "release", threading.Event())
+    with Sites() as sites, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        proxy = start_services(sites)
+        config = (proxy.dir / SITES).read_text()
+        assert "proxy_read_timeout 5s" in config
+        proxy.reload_with({SITES: config.replace("proxy_read_timeout 5s", "proxy_read_timeout 1m")})  # `apply` can take longer
+        apply(sites.control, site(WIKI, "wiki", login={**LOGIN, "sign_in": old_page}))
+        held = pool.submit(proxy.get, WIKI, Accept="text/html", Cookie="session=held")
+        until("the login service has the check", lambda: take_requests("sso"))
+        apply(sites.control, site(WIKI, "wiki", login={**LOGIN, "sign_in": new_page}))
+        assert proxy.get(WIKI, Accept="text/html").startswith(f"302 {new_page}?rd=")
+        LoginService.release.set()
+        assert held.result().startswith(f"302 {old_page}?rd=")
 
 
 def test_no_alias_avoids_a_login_that_a_route_inherits():
