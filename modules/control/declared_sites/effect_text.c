@@ -48,6 +48,9 @@ static void put_vacancy(const struct hm_site_effect *effect, struct hm_buf *out)
     case HM_SITE_VACANCY_STARTING:
         hm_buf_printf(out, "no instance of %s has passed its health check yet", service->text);
         break;
+    case HM_SITE_VACANCY_DOUBTFUL:
+        hm_buf_printf(out, "no instance of %s passes a health check", service->text);
+        break;
     }
 }
 
@@ -75,6 +78,7 @@ static void put_vacancy_cure(const struct hm_site_effect *effect, struct hm_buf 
                       service->text);
         break;
     case HM_SITE_VACANCY_STARTING:
+    case HM_SITE_VACANCY_DOUBTFUL:
         hm_buf_printf(out, "To follow the checks, run `hivemind services %s`", service->text);
         break;
     }
@@ -118,8 +122,9 @@ static void describe_outage(const struct hm_site_effect *effect, struct hm_buf *
 
 static void describe_no_instance(const struct hm_site_effect *effect, struct hm_buf *out)
 {
-    hm_buf_printf(out, "%.*s%.*s returns status 502: ", HM_TEXT(effect->name),
-                  HM_TEXT(effect->path));
+    bool is_doubtful = effect->vacancy == HM_SITE_VACANCY_DOUBTFUL;
+    hm_buf_printf(out, "%.*s%.*s %s: ", HM_TEXT(effect->name), HM_TEXT(effect->path),
+                  is_doubtful ? "can return errors" : "returns status 502");
     put_vacancy(effect, out);
 }
 
@@ -228,11 +233,12 @@ static bool needs_service(const struct hm_declared_route *route)
 static void put_opening_fix(const struct hm_site_effect *effect, struct hm_buf *out)
 {
     struct hm_declared_route route = state_audience(effect, &effect->after.path.audience);
+    if (effect->is_in_refused_rename ||
+        (needs_service(&route) && !may_restate_service(&effect->after))) {
+        hm_buf_append_text(out, "use --force");
+        return;
+    }
     if (needs_service(&route)) {
-        if (!may_restate_service(&effect->after)) {
-            hm_buf_append_text(out, "use --force");
-            return;
-        }
         route.service = *effect->after.path.service;
     }
     put_fix(effect, &route, out);
@@ -301,7 +307,7 @@ static void describe_deletion(const struct hm_site_effect *effect, struct hm_buf
     put_path(&effect->after, out);
     hm_buf_append_text(out, " admits more clients than ");
     put_path(&effect->other, out);
-    hm_buf_append_text(out, ". To keep the restriction, ");
+    hm_buf_append_text(out, ". To open the path, use --force. To keep the restriction, ");
     put_restricting_fix(effect, out);
 }
 

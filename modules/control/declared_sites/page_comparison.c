@@ -118,10 +118,14 @@ struct search {
     enum hm_compared_side side;
     unsigned restrictions; /* the kinds that count */
     bool wants_diverted;   /* before the change: only a path that a route leads elsewhere */
+    bool shares_sign_in;   /* before the change: no path for which hm_site_path_shares_sign_in */
 };
 
 static const struct search LOST_LOGIN = {HM_BEFORE, HM_RESTRICTION_LOGIN};
 static const struct search LOST_ALLOWLIST = {HM_BEFORE, HM_RESTRICTION_ALLOW};
+/* Every client of a site must be able to sign in, also if a private site has the same login. */
+static const struct search LOST_BY_SIGN_IN = {HM_BEFORE, HM_RESTRICTION_ALLOW,
+                                              .shares_sign_in = true};
 static const struct search LOST_RESTRICTION = {HM_BEFORE, HM_RESTRICTION_ALL};
 static const struct search LOST_COVER = {HM_BEFORE, HM_RESTRICTION_ALL, .wants_diverted = true};
 static const struct search BYPASS = {HM_AFTER, HM_RESTRICTION_ALL};
@@ -135,6 +139,10 @@ static enum verdict judge_path(const struct pages *pages, const struct search *s
                                const struct hm_site_location *subject,
                                const struct hm_site_location *other)
 {
+    if (search->shares_sign_in &&
+        hm_site_path_shares_sign_in(&other->rules->site, &other->path, &subject->path.audience)) {
+        return VERDICT_IRRELEVANT;
+    }
     if (search->side == HM_BEFORE) {
         bool is_kept = other->is_diverted != search->wants_diverted ||
                        hm_compared_sites_includes(pages->sites, other, subject) ||
@@ -200,8 +208,9 @@ static const struct hm_site_location *search_page(struct pages *pages, const str
                                                   const struct hm_site_location *subject)
 {
     HM_LOCAL(hm_buf, key);
-    hm_buf_printf(&key, "%d %u %d %.*s ", search->side, search->restrictions,
-                  search->wants_diverted, HM_TEXT(subject->path.backend_path));
+    hm_buf_printf(&key, "%d %u %d %d %.*s ", search->side, search->restrictions,
+                  search->wants_diverted, search->shares_sign_in,
+                  HM_TEXT(subject->path.backend_path));
     hm_audience_describe(&subject->path.audience, &key);
     struct hm_site_location *witness = hm_text_map_find(&pages->searches, hm_buf_view(&key));
     if (!witness) {
@@ -285,9 +294,6 @@ static bool is_allow_intended(const struct pages *pages, const struct path_chang
     if (is_stated(&change->after) || hm_compared_name_loses_allowlist(change->name)) {
         return true;
     }
-    if (is_sign_in(&change->after)) { /* every client of the site must be able to sign in */
-        return true;
-    }
     if (!before || !after->source.size || !change->name->has_new_rules) {
         return false;
     }
@@ -352,7 +358,9 @@ static void check_opening(struct pages *pages, const struct path_change *change)
         other = search_page(pages, &LOST_LOGIN, &change->after);
     }
     if (!other && !is_allow_intended(pages, change)) {
-        other = search_page(pages, &LOST_ALLOWLIST, &change->after);
+        const struct search *search =
+            is_sign_in(&change->after) ? &LOST_BY_SIGN_IN : &LOST_ALLOWLIST;
+        other = search_page(pages, search, &change->after);
     }
     if (other) {
         report_opening(pages, HM_SITE_EFFECT_SIDE_EFFECT, change, other);

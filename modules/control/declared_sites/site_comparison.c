@@ -95,6 +95,8 @@ static void report_vacancy(struct hm_compared_sites *sites, enum hm_site_effect_
                                  : &after->path.audience.login->service;
     if (name->has_ended) {
         effect->vacancy = HM_SITE_VACANCY_INTERNAL;
+    } else if (readiness == HM_READINESS_DOUBTFUL) {
+        effect->vacancy = HM_SITE_VACANCY_DOUBTFUL;
     } else if (readiness == HM_READINESS_STARTING) {
         effect->vacancy = HM_SITE_VACANCY_STARTING;
     } else if (readiness == HM_READINESS_STOPPED) {
@@ -121,20 +123,37 @@ static void check_instances(struct hm_compared_sites *sites, const struct hm_com
         before.rules && (hm_text_is(path, "/") || hm_site_route_at(&before.rules->site, path));
     const enum hm_readiness old_readiness =
         has_existed ? rate_path(sites, HM_BEFORE, &before) : HM_READINESS_ABSENT;
-    /* A pipeline must not fail because it is faster than the first health check. */
-    if (readiness < old_readiness && readiness != HM_READINESS_STARTING) {
-        report_vacancy(sites, HM_SITE_EFFECT_OUTAGE, name, &after, readiness);
+    if (readiness < old_readiness) {
+        /* A pipeline must not fail because it is faster than the first health check, and a check
+         * can be wrong. */
+        bool is_outage = readiness <= HM_READINESS_STOPPED;
+        report_vacancy(sites, is_outage ? HM_SITE_EFFECT_OUTAGE : HM_SITE_EFFECT_NO_INSTANCE, name,
+                       &after, readiness);
         return;
     }
     /* An edit during a drain changes nothing, but a missing service may be a typing error. */
-    if (readiness == old_readiness && readiness != HM_READINESS_ABSENT) {
+    bool is_unchanged = readiness == old_readiness && readiness != HM_READINESS_ABSENT;
+    if (is_unchanged || readiness == HM_READINESS_DOUBTFUL) {
         return;
     }
     bool selects_service = after.instances.readiness == readiness
                                ? introduces_service(&after)
                                : hm_site_states_login(&after.rules->site, path);
     /* Unless the path gets worse, the warning about its parent or its target suffices. */
-    if (readiness < old_readiness || (is_declared_site(name->rules[HM_AFTER]) && selects_service)) {
+    if (is_declared_site(name->rules[HM_AFTER]) && selects_service) {
+        report_vacancy(sites, HM_SITE_EFFECT_NO_INSTANCE, name, &after, readiness);
+    }
+}
+
+/* Warns if the prefix of a removed route falls to a service that is less ready. */
+static void check_removed_route(struct hm_compared_sites *sites,
+                                const struct hm_compared_name *name, struct hm_bytes prefix)
+{
+    const struct hm_site_location before = hm_compared_sites_locate(sites, name, HM_BEFORE, prefix);
+    const struct hm_site_location after =
+        hm_compared_sites_locate(sites, follow_redirect(sites, name, HM_AFTER), HM_AFTER, prefix);
+    const enum hm_readiness readiness = rate_path(sites, HM_AFTER, &after);
+    if (!after.path.is_redirected && readiness < rate_path(sites, HM_BEFORE, &before)) {
         report_vacancy(sites, HM_SITE_EFFECT_NO_INSTANCE, name, &after, readiness);
     }
 }
@@ -156,6 +175,12 @@ static void check_availability(struct hm_compared_sites *sites, const struct hm_
     HM_EACH(served->site.routes, served->site.routes_count, route) {
         if (route->redirect.size == 0) {
             check_instances(sites, name, route->prefix);
+        }
+    }
+    for (size_t i = 0; before && i < before->site.routes_count; i++) {
+        const struct hm_declared_route *old = &before->site.routes[i];
+        if (old->service.size && !hm_site_route_at(&served->site, old->prefix)) {
+            check_removed_route(sites, name, old->prefix);
         }
     }
 }
@@ -357,6 +382,17 @@ static void check_omitted_keys(struct hm_compared_sites *sites, const struct hm_
     }
 }
 
+/* check_deletion refuses a wider site whatever its file states. */
+static void mark_refused_renames(struct hm_site_effects *effects)
+{
+    HM_EACH(effects->items, effects->count, effect) {
+        effect->is_in_refused_rename = effect->kind == HM_SITE_EFFECT_SIDE_EFFECT &&
+                                       HM_FIND(effects->items, effects->count, deletion,
+                                               deletion->kind == HM_SITE_EFFECT_DELETED_ALLOWLIST &&
+                                                   deletion->after.rules == effect->after.rules);
+    }
+}
+
 /* ---- the comparison ---- */
 
 static int compare_effects(const void *left, const void *right)
@@ -394,6 +430,7 @@ void hm_sites_compare(const struct hm_records *before, const struct hm_site_prev
         (void)hm_compared_sites_report(&sites, HM_SITE_EFFECT_INCOMPLETE,
                                        &(struct hm_compared_name){0}, hm_bytes_of_text(""));
     }
+    mark_refused_renames(out);
     HM_SORT(out->items, out->count, compare_effects);
 }
 

@@ -18,7 +18,7 @@ enum hm_site_effect_kind {
     /* These effects are warnings: */
     HM_SITE_EFFECT_OPENED,      /* the path, or the page of `other`, gets more clients */
     HM_SITE_EFFECT_BYPASSED,    /* the path is newly restricted, but `other` opens its page */
-    HM_SITE_EFFECT_NO_INSTANCE, /* any other path on which no instance takes clients */
+    HM_SITE_EFFECT_NO_INSTANCE, /* any other path without a working instance */
     /* Every difference, including those above: */
     HM_SITE_EFFECT_CHANGED,
     HM_SITE_EFFECT_KINDS,
@@ -40,6 +40,7 @@ enum hm_site_vacancy {
     HM_SITE_VACANCY_INTERNAL,    /* rule 6 */
     HM_SITE_VACANCY_STOPPED,     /* HM_READINESS_STOPPED */
     HM_SITE_VACANCY_STARTING,    /* HM_READINESS_STARTING */
+    HM_SITE_VACANCY_DOUBTFUL,    /* HM_READINESS_DOUBTFUL */
 };
 
 /* The state of the best among some instances, worst first. Splits are ignored. */
@@ -47,7 +48,8 @@ enum hm_readiness {
     HM_READINESS_ABSENT,   /* there is no instance */
     HM_READINESS_STOPPED,  /* the instance is drained, or its port has closed */
     HM_READINESS_STARTING, /* its health check has not passed yet */
-    HM_READINESS_SERVING,  /* also if its check fails, because a last resort takes clients */
+    HM_READINESS_DOUBTFUL, /* it takes clients, but its check fails, or its port was never open */
+    HM_READINESS_SERVING,
 };
 
 /* A zeroed struct stands for no instance. */
@@ -72,6 +74,8 @@ struct hm_site_effect {
     /* In an outage or a deletion, `after` belongs to the target if the name redirects. */
     struct hm_site_location before, after;
     struct hm_site_location other; /* in a deletion: a path whose restriction that target lacks */
+    /* For HM_SITE_EFFECT_SIDE_EFFECT: a restricted site is renamed to this wider site. */
+    bool is_in_refused_rename;
     /* For HM_SITE_EFFECT_OUTAGE and HM_SITE_EFFECT_NO_INSTANCE: */
     const struct hm_name *vacant_service; /* that of the path, or of its login */
     enum hm_site_vacancy vacancy;

@@ -256,11 +256,10 @@ bool hm_site_next_covered_path(const struct hm_site_declaration *site,
 
 /* ---- what a declaration states ---- */
 
-bool hm_site_path_is_sign_in(const struct hm_site_declaration *site,
-                             const struct hm_site_path *path)
+static bool is_sign_in_route(const struct hm_site_declaration *site,
+                             const struct hm_declared_route *route)
 {
-    const struct hm_declared_route *route = path->route;
-    if (!route || route->strip || route->prefix.size != path->path.size) {
+    if (!route || route->strip) {
         return false;
     }
     const struct hm_site_login *login;
@@ -270,6 +269,26 @@ bool hm_site_path_is_sign_in(const struct hm_site_declaration *site,
         }
     }
     return false;
+}
+
+bool hm_site_path_is_sign_in(const struct hm_site_declaration *site,
+                             const struct hm_site_path *path)
+{
+    return is_sign_in_route(site, path->route) && path->route->prefix.size == path->path.size;
+}
+
+bool hm_site_path_shares_sign_in(const struct hm_site_declaration *site,
+                                 const struct hm_site_path *path,
+                                 const struct hm_audience *audience)
+{
+    if (!is_sign_in_route(site, path->route)) {
+        return false;
+    }
+    HM_LOCAL(hm_buf, clients);
+    struct hm_site_declaration widened = *site;
+    widened.allow = audience->allow;
+    hm_site_find_clients(&widened, path->path, &clients);
+    return hm_site_allow_includes(hm_buf_view(&clients), audience->allow);
 }
 
 const struct hm_declared_route *hm_site_route_at(const struct hm_site_declaration *site,

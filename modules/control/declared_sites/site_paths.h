@@ -72,6 +72,11 @@ bool hm_site_next_covered_path(const struct hm_site_declaration *site,
  * service of its site. */
 bool hm_site_path_is_sign_in(const struct hm_site_declaration *site,
                              const struct hm_site_path *path);
+/* Returns true if a sign-in route leads the path to its login service, and only the allowlist of
+ * the site, and no allowlist of a route, denies the path to clients of `audience`. */
+bool hm_site_path_shares_sign_in(const struct hm_site_declaration *site,
+                                 const struct hm_site_path *path,
+                                 const struct hm_audience *audience);
 /* Returns the route with exactly this prefix, or NULL. */
 const struct hm_declared_route *hm_site_route_at(const struct hm_site_declaration *site,
                                                  struct hm_bytes prefix);

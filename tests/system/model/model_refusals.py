@@ -63,12 +63,18 @@ def omits_login(old, new):
                for entry in old.entries)
 
 
+def describe_instance(state, instance):
+    """Returns the condition of an instance, or "never open" if it takes clients although its default check has never passed."""
+    condition = state.condition(instance)
+    return "never open" if condition == "healthy" and instance.is_checked and instance.key not in state.passed else condition
+
+
 def list_entries(state, needs_login_service, ignored=()):
     """Returns {(site, prefix): its instances}. The prefix of the site itself is empty, and a redirect has its target's instances.
     With `needs_login_service`, a path whose login has no instance has no instances itself. Otherwise the login is an entry.
     Instances with one of the `ignored` conditions do not count."""
     def list_instances(service, site):
-        return [instance for instance in Pool(state, service, site).instances if state.condition(instance) not in ignored]
+        return [instance for instance in Pool(state, service, site).instances if describe_instance(state, instance) not in ignored]
 
     entries = {}
     for site, service in state.committed.owners.items():
@@ -95,6 +101,19 @@ def list_idle_entries(before, after, conditions):
     """Returns the entries that newly have only instances with these conditions. Instances can still list a deleted name."""
     deleted = before.committed.declared.keys() - after.committed.declared.keys()
     return [(site, prefix) for site, prefix in emptied_entries(before, after, ignored=conditions) if site not in deleted]
+
+
+def list_idle_removed_routes(before, after, conditions):
+    """Returns (site, prefix) for each working route that is removed, and whose path falls to instances with these conditions."""
+    old_entries, idle = list_entries(before, True, conditions), []
+    for site in before.committed.declared.keys() & after.committed.declared.keys():
+        old, new = before.committed.rules_of(site), after.committed.rules_of(site)
+        for prefix in {route.prefix for route in old.routes if route.target} - {route.prefix for route in new.routes}:
+            instances = Pool(after, find_service(new, prefix), site).instances
+            if (old_entries.get((site, prefix)) and not find_redirect(new, prefix)
+                    and all(describe_instance(after, instance) in conditions for instance in instances)):
+                idle.append((site, prefix))
+    return idle
 
 
 def is_outage(before, after):
@@ -163,7 +182,7 @@ class Comparison:
 
     def is_side_effect(self, domain, path, way):
         """A client reaches a page of an instance for the first time, on a way for which the file cannot have stated that."""
-        if self.is_below_removed_route(domain, path) or way.is_redirected or self.is_sign_in(domain, path):
+        if self.is_below_removed_route(domain, path) or way.is_redirected or self.shares_sign_in(domain, path, way):
             return False
         old_way = self.old_ways.get((domain, path))
         for key in way.instances:
@@ -205,10 +224,18 @@ class Comparison:
                     for state, site in zip((self.before, self.after), sites))
         return any(has_prefix(path, prefix) for prefix in old - new)
 
-    def is_sign_in(self, domain, path):
-        rules = self.after.committed.rules_of(Router(self.after).site_of(domain))
-        route = find_route(rules.routes, path)
-        return rules.has_login and route and route.target == LOGIN_SERVICE and not route.strip
+    def shares_sign_in(self, domain, path, way):
+        """Whether a sign-in route lifts only allowlists that other sign-in routes inherit from their sites."""
+        def is_sign_in(rules, path):
+            route = find_route(rules.routes, path)
+            return rules.has_login and route and route.target == LOGIN_SERVICE and not route.strip
+
+        def is_inherited(domain, path):
+            rules = self.before.committed.rules_of(Router(self.before).site_of(domain))
+            return is_sign_in(rules, path) and all(is_on_allowlists(client, route_allowlists(rules, path)) for client in way.clients)
+
+        return (is_sign_in(self.after.committed.rules_of(Router(self.after).site_of(domain)), path)
+                and all(is_inherited(*entry) for entry, old in self.old_ways.items() if old.has_same_page(way) and not way.clients <= old.clients))
 
     def is_retired(self, old, prefix):
         """Whether a route is removed together with the redirect of its path, or with the route of its path to another service."""
@@ -281,7 +308,7 @@ class Comparison:
         others = [old for old in self.old_ways.values() if old.has_same_page(way)]
         if all(old.includes(way) for old in others) or way.continues(old_way) and old_way.includes(way):
             return True
-        if self.is_sign_in(domain, path) and not any(old.logins for old in others):
+        if self.shares_sign_in(domain, path, way) and not any(old.logins for old in others):
             return True
         if not way.continues(old_way) or not self.is_in_file(domain) or way.page != path:
             return False
@@ -312,7 +339,9 @@ def permitted_refusals(before, after, name, declaration):
 
 def list_warned_paths(before, after, declaration):
     """Returns the names with a prefix that a site command must mention in a warning or an error."""
-    pending = list_idle_entries(before, after, (*STOPPED, "waiting"))
+    not_working = (*STOPPED, "waiting", "failing", "never open")
+    pending = [*list_idle_entries(before, after, (*STOPPED, "waiting")), *list_idle_entries(before, after, not_working),
+               *list_idle_removed_routes(before, after, not_working)]
     uncovered = Comparison(before, after, declaration).list_uncovered_paths()
     router = Router(after)
     return {*(site + (prefix or "/") for site, prefix in pending if not after.committed.redirect_target(site)),

@@ -17,6 +17,7 @@ unit_tests += [
 if 'control' in module_dependency
   unit_tests += [
     ['site_comparison', files('test_site_comparison.c'), [module_dependency['control'], state, output]],
+    ['login_comparison', files('test_login_comparison.c'), [module_dependency['control'], state, output]],
     ['site_file', files('test_site_file.c'), [module_dependency['control'], state, output]],
   ]
 endif

@@ -1,149 +1,9 @@
 /* Tests the comparison with which the site commands refuse a change, or warn of its effects. */
-#include "modules/control/declared_sites/effect_text.h"
-#include "modules/lib/sites/site_file.h"
-#include "tests/unit/state/site_world.h"
-
-#define INSTANCES_MAX 8
-
-#define SITE(name, service, allow, more) \
-    "{name: '" name ".example', service: " service ", allow: " allow ", " more "}, "
-#define ADMIN_ROUTE     "{prefix: /admin, allow: private}"
-#define SHOP_WITH(more) SITE("shop", "shop", "any", more)
-#define GUARDED_SHOP    SHOP_WITH("routes: [" ADMIN_ROUTE "]")
-
-struct cluster {
-    struct world world;
-    struct hm_service instances[INSTANCES_MAX];
-    size_t instance_count;
-    struct hm_buf findings; /* of the last change: "KIND NAME/PATH", separated by commas */
-    struct hm_buf messages; /* of the last change, including the differences */
-};
-
-static struct cluster cluster;
-
-static int set_up(void **)
-{
-    cluster = (struct cluster){0};
-    begin_with_hosts(&cluster.world);
-    return 0;
-}
-
-static int tear_down(void **)
-{
-    hm_buf_fini(&cluster.findings);
-    hm_buf_fini(&cluster.messages);
-    world_fini(&cluster.world);
-    return 0;
-}
-
-/* `vhosts` has at most two names, separated by a space. The hosts claim one name each. */
-static struct hm_service *add_instance(const char *service, const char *vhosts, const char *tags)
-{
-    struct world *world = &cluster.world;
-    struct hm_service *instance = &cluster.instances[cluster.instance_count++];
-    *instance = (struct hm_service){.name = hm_name_of(service)};
-    instance->tags = split_roles(world, tags, &instance->tags_count);
-    instance->vhosts = hm_arena_alloc(&world->arena, 2, sizeof *instance->vhosts);
-    for (struct hm_bytes rest = hm_bytes_of_text(vhosts), word;
-         (word = hm_text_word(&rest)).size;) {
-        struct hm_bytes name = hm_arena_copy(&world->arena, word);
-        (void)announce(world, (uint16_t)(FIRST + instance->vhosts_count), service,
-                       (const char *)name.data, tags);
-        instance->vhosts[instance->vhosts_count++].name = name;
-    }
-    return instance;
-}
-
-static void add_checked_instance(const char *service, enum hm_health health)
-{
-    struct hm_service *instance = add_instance(service, "", "");
-    instance->checked = true;
-    instance->health = (uint8_t)health;
-}
-
-static void visit_instances(const void *, const struct hm_name *service,
-                            hm_instance_visitor *visitor, void *context)
-{
-    HM_EACH(cluster.instances, cluster.instance_count, instance) {
-        if (hm_name_equal(&instance->name, service)) {
-            visitor(context, instance);
-        }
-    }
-}
-
-static void record_effects(const struct hm_site_effects *effects)
-{
-    json_auto_t *list = hm_site_effects_to_json(effects);
-    json_t *effect;
-    size_t i;
-    hm_buf_clear(&cluster.findings);
-    hm_buf_clear(&cluster.messages);
-    json_array_foreach(list, i, effect) {
-        const char *kind, *site, *path, *message;
-        assert_int_equal(json_unpack(effect, "{s:s, s:s, s:s, s:s}", "kind", &kind, "site", &site,
-                                     "path", &path, "message", &message),
-                         0);
-        hm_buf_printf(&cluster.messages, "%s\n", message);
-        if (strcmp(kind, "changed") != 0) {
-            hm_buf_printf(&cluster.findings, "%s%s %.*s%s", cluster.findings.size ? ", " : "", kind,
-                          (int)(*site ? strlen(site) - strlen(".example") : 0), site, path);
-        }
-    }
-}
-
-/* Compares and commits a change that declares `sites`, and deletes the site `deleted` unless that
- * name is NULL. Returns the findings. */
-static const char *change(const char *sites, const char *deleted)
-{
-    struct world *world = &cluster.world;
-    HM_LOCAL(hm_buf, text);
-    HM_LOCAL(hm_site_file, file);
-    HM_LOCAL(hm_conf_errors, errors);
-    HM_LOCAL(hm_site_preview, preview);
-    HM_LOCAL(hm_site_effects, effects);
-    hm_buf_printf(&text, "sites: [%s]", sites);
-    assert_true(hm_site_file_parse(&file, "sites.yaml", hm_buf_view(&text), &errors));
-    HM_AUTO_FREE struct hm_site_change *changes = hm_alloc(file.count + 1, sizeof *changes);
-    uint32_t count = 0;
-    HM_EACH(file.sites, file.count, site) {
-        changes[count] = declaration_of(world, (const char *)site->name.data, "", "");
-        changes[count++].site = *site;
-    }
-    if (deleted) {
-        changes[count] = declaration_of(world, deleted, "", "");
-        changes[count++].action = HM_SITE_DELETE;
-    }
-    assert_true(hm_site_preview_make(&preview, world->state,
-                                     &(struct hm_request_sites){changes, count, true}));
-    hm_sites_compare(&view_of(world)->records, &preview,
-                     &(struct hm_instance_source){visit_instances}, &effects);
-    record_effects(&effects);
-    assert_int_equal(change_sites(world, changes, count, true), 0);
-    return hm_buf_text(&cluster.findings);
-}
-
-#define ASSERT_CHANGE(sites, findings) assert_string_equal(change(sites, NULL), findings)
-
-static void assert_message(const char *part)
-{
-    if (!strstr(hm_buf_text(&cluster.messages), part)) {
-        fail_msg("no message contains \"%s\":\n%s", part, hm_buf_text(&cluster.messages));
-    }
-}
-
-static size_t count_in_messages(const char *part)
-{
-    size_t count = 0;
-    for (const char *at = hm_buf_text(&cluster.messages); (at = strstr(at, part)); at++) {
-        count++;
-    }
-    return count;
-}
+#include "tests/unit/state/site_comparison_world.h"
 
 /* ---- instances ---- */
 
 #define SHOP_OF(service, more) SITE("shop", service, "any", more)
-#define LOGIN                  "login: {service: sso, path: /check}"
 
 TEST(a_switch_to_a_drained_or_stopped_service_is_an_outage, set_up, tear_down)
 {
@@ -162,9 +22,52 @@ TEST(one_instance_that_takes_clients_is_enough, set_up, tear_down)
     add_instance("shop", "", "");
     add_instance("green", "", "")->draining = true;
     add_checked_instance("green", HM_HEALTH_FAILING);
+    add_checked_instance("green", HM_HEALTH_PASSING);
     add_checked_instance("green", HM_HEALTH_CLOSED);
     ASSERT_CHANGE(SHOP_WITH(""), "");
     ASSERT_CHANGE(SHOP_OF("green", ""), "");
+}
+
+TEST(a_switch_to_a_failing_service_only_warns, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_checked_instance("green", HM_HEALTH_FAILING);
+    add_checked_instance("green", HM_HEALTH_CLOSED);
+    add_instance("blue", "", "")->draining = true;
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /api, service: shop}]"), "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /api, service: green}]"), "no_instance shop/api");
+    ASSERT_CHANGE(SHOP_OF("green", ""), "no_instance shop/");
+    assert_message("shop.example/ can return errors: no instance of green passes a health check");
+    ASSERT_CHANGE(SHOP_OF("green", ""), "");
+    ASSERT_CHANGE(SHOP_OF("green", "timeout: 9s"), "");
+    ASSERT_CHANGE(SHOP_OF("blue", ""), "outage shop/");
+}
+
+TEST(a_switch_to_a_port_that_was_never_open_only_warns, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("green", "", "")->health = HM_HEALTH_UNKNOWN;
+    add_instance("unchecked", "", "check=none")->health = HM_HEALTH_UNKNOWN;
+    ASSERT_CHANGE(SHOP_WITH(""), "");
+    ASSERT_CHANGE(SHOP_OF("unchecked", ""), "");
+    ASSERT_CHANGE(SHOP_OF("green", ""), "no_instance shop/");
+    ASSERT_CHANGE(SHOP_OF("green", ""), "");
+}
+
+TEST(a_removed_route_warns_if_its_path_falls_to_a_drained_service, set_up, tear_down)
+{
+#define TO_API "routes: [{prefix: /v1/api, service: api}]"
+    struct hm_service *shop = add_instance("shop", "", "");
+    struct hm_service *api = add_instance("api", "", "");
+    ASSERT_CHANGE(SHOP_WITH(TO_API), "");
+    shop->draining = true;
+    ASSERT_CHANGE(SHOP_WITH(""), "no_instance shop/v1/api");
+    assert_message("the instances of shop are drained or stopped");
+    ASSERT_CHANGE(SHOP_WITH(TO_API), "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /v1, redirect: 'https://a.example/'}]"), "");
+    ASSERT_CHANGE(SHOP_WITH(TO_API), "");
+    api->draining = true;
+    ASSERT_CHANGE(SHOP_WITH(""), "");
 }
 
 TEST(a_preview_does_not_hide_a_drained_service, set_up, tear_down)
@@ -292,6 +195,15 @@ TEST(a_rename_to_another_service_must_not_forget_a_route, set_up, tear_down)
     assert_message("give store.example this route: - {prefix: \"/admin\", allow: [private]}");
 }
 
+TEST(only_force_opens_a_path_in_a_rename, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(GUARDED_SHOP, "");
+    assert_string_equal(change(RENAMED("shop", "any", ""), SHOP),
+                        "side_effect store/admin, deleted_allowlist shop/");
+    assert_int_equal(count_in_messages("To open the path, use --force. To keep"), 2);
+}
+
 TEST(a_rename_must_not_add_an_exemption, set_up, tear_down)
 {
     add_instance("shop", "", "");
@@ -401,7 +313,6 @@ TEST(a_diverted_path_to_a_newly_restricted_page_warns, set_up, tear_down)
 
 TEST(each_new_site_of_a_template_has_its_own_finding, set_up, tear_down)
 {
-#define GUARDED "routes: [" ADMIN_ROUTE "]"
     add_instance("shop", "", "");
     ASSERT_CHANGE(GUARDED_SHOP, "");
     ASSERT_CHANGE(SITE("a", "shop", "any", GUARDED) SITE("b", "shop", "any", GUARDED)
@@ -590,13 +501,6 @@ TEST(a_restricted_alias_warns_of_its_original, set_up, tear_down)
     assert_message("shop.example/admin (allow any) reaches the same pages");
 }
 
-static void allow_wildcard(void)
-{
-    assert_int_equal(write_record(&cluster.world, HM_SCOPE_VHOSTS_ALLOW, "a", "example"), HM_OK);
-    assert_int_equal(write_record(&cluster.world, HM_SCOPE_VHOSTS_ALLOW, "b", "*.dev.example"),
-                     HM_OK);
-}
-
 TEST(an_internal_preview_is_lost_with_the_allowlist_of_its_wildcard, set_up, tear_down)
 {
     allow_wildcard();
@@ -705,149 +609,4 @@ TEST(a_comparison_that_reaches_its_limit_requires_force, set_up, tear_down)
         hm_buf_printf(&sites, SITE("t%u", "shop", "private", ""), i);
     }
     assert_non_null(strstr(change(hm_buf_text(&sites), NULL), "incomplete"));
-}
-
-/* ---- logins ---- */
-
-#define DOCS_ROUTE "routes: [{prefix: /docs, service: shop, strip: true, allow: any"
-
-static void declare_shop_with(const char *keys)
-{
-    HM_LOCAL(hm_buf, site);
-    add_instance("shop", "", "");
-    add_instance("blog", "", "");
-    add_instance("sso", "", "");
-    hm_buf_printf(&site, SHOP_WITH("%s"), keys);
-    ASSERT_CHANGE(hm_buf_text(&site), "");
-}
-
-TEST(only_login_none_removes_a_login_without_force, set_up, tear_down)
-{
-    declare_shop_with(LOGIN ", routes: [{prefix: /a, timeout: 5s}]");
-    ASSERT_CHANGE(SHOP_WITH(""), "side_effect shop/, side_effect shop/a");
-    assert_message("state `login: none`");
-    ASSERT_CHANGE(SHOP_WITH(LOGIN), "");
-    ASSERT_CHANGE(SHOP_WITH("login: none"), "opened shop/");
-}
-
-TEST(a_removed_route_does_not_end_its_login_without_force, set_up, tear_down)
-{
-    declare_shop_with("routes: [{prefix: /admin, " LOGIN "}]");
-    ASSERT_CHANGE(SHOP_WITH("login: none"), "side_effect shop/admin");
-    assert_message("this route: - {prefix: \"/admin\", allow: any, login: none}. To keep");
-}
-
-#define SIGN_IN(more) LOGIN ", routes: [{prefix: /oauth2, service: sso, login: none" more "}]"
-
-TEST(a_public_site_may_get_the_login_of_a_private_site, set_up, tear_down)
-{
-    declare_shop_with("");
-    ASSERT_CHANGE(SITE("blog", "blog", "private", SIGN_IN("")), "");
-    ASSERT_CHANGE(SHOP_WITH(SIGN_IN("")), "opened shop/oauth2");
-}
-
-TEST(a_sign_in_route_gets_no_advice_to_restrict_it, set_up, tear_down)
-{
-    declare_shop_with(SIGN_IN(""));
-    ASSERT_CHANGE(SITE("blog", "blog", "private", SIGN_IN("")), "");
-    ASSERT_CHANGE(SITE("sso", "sso", "any", "routes: [{prefix: /oauth2, allow: private}]"),
-                  "bypassed sso/oauth2");
-    assert_message("The clients of shop.example need these pages to sign in");
-}
-
-TEST(only_a_route_to_a_login_of_its_own_site_is_a_sign_in_route, set_up, tear_down)
-{
-    declare_shop_with("");
-    ASSERT_CHANGE(SITE("sso", "sso", "private", ""), "");
-    ASSERT_CHANGE(SHOP_WITH(SIGN_IN(", strip: true")), "side_effect shop/oauth2");
-    ASSERT_CHANGE(SHOP_WITH("login: none"), "opened shop/");
-    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /oauth2, service: sso}]"),
-                  "side_effect shop/oauth2");
-}
-
-TEST(another_path_to_the_pages_of_a_login_must_state_a_login, set_up, tear_down)
-{
-    declare_shop_with(LOGIN);
-    ASSERT_CHANGE(SITE("store", "shop", "any", LOGIN), "");
-    ASSERT_CHANGE(SITE("inner", "shop", "private", ""), "side_effect inner/");
-    assert_message("state `login: {service: sso, path: \"/check\"}` for inner.example");
-    ASSERT_CHANGE(SITE("blog", "blog", "any", DOCS_ROUTE "}]"), "side_effect blog/docs");
-}
-
-TEST(a_login_counts_in_a_site_that_admits_no_client, set_up, tear_down)
-{
-    add_instance("shop", "", "");
-    add_instance("sso", "", "");
-    ASSERT_CHANGE(SITE("shop", "shop", "none", "routes: [{prefix: /admin, " LOGIN "}]"), "");
-    ASSERT_CHANGE(SITE("store", "shop", "any", ""), "side_effect store/admin, opened store/");
-}
-
-TEST(a_stated_exemption_in_another_site_only_warns, set_up, tear_down)
-{
-    declare_shop_with(LOGIN);
-    ASSERT_CHANGE(SITE("blog", "blog", "any", DOCS_ROUTE ", login: none}]"), "opened blog/docs");
-}
-
-TEST(a_name_without_the_login_excuses_no_other_name, set_up, tear_down)
-{
-    declare_shop_with(LOGIN);
-    ASSERT_CHANGE(SITE("open", "shop", "any", "login: none"), "opened open/");
-    ASSERT_CHANGE(SITE("store", "shop", "any", ""), "side_effect store/");
-    ASSERT_CHANGE(SHOP_WITH(""), "side_effect shop/");
-}
-
-TEST(a_login_does_not_end_with_the_instances_of_its_path, set_up, tear_down)
-{
-    declare_shop_with(LOGIN);
-    ASSERT_CHANGE(SITE("shop", "blog", "any", ""), "side_effect shop/");
-    add_instance("wiki", PREVIEW, "");
-    ASSERT_CHANGE(SITE("wiki", "wiki", "any", LOGIN), "no_instance wiki/");
-    ASSERT_CHANGE(SITE("wiki", "wiki", "any", ""), "side_effect wiki/, no_instance wiki/");
-}
-
-TEST(a_wider_allowlist_states_no_exemption_from_a_login, set_up, tear_down)
-{
-    declare_shop_with(LOGIN);
-    ASSERT_CHANGE(SITE("store", "shop", "none", ""), "");
-    ASSERT_CHANGE(SITE("store", "shop", "any", ""), "side_effect store/");
-}
-
-TEST(a_removed_route_or_redirect_uncovers_the_pages_of_a_login, set_up, tear_down)
-{
-#define STORE_WITH(routes) SITE("store", "shop", "any", "routes: [" routes "]")
-    declare_shop_with("");
-    ASSERT_CHANGE(STORE_WITH("{prefix: /a, service: blog}, {prefix: /b, redirect: /}"), "");
-    ASSERT_CHANGE(SHOP_WITH(LOGIN), "bypassed shop/");
-    ASSERT_CHANGE(STORE_WITH("{prefix: /a, service: blog}"), "side_effect store/b");
-    ASSERT_CHANGE(STORE_WITH(""), "side_effect store/a");
-}
-
-TEST(a_redirected_path_excuses_no_opening, set_up, tear_down)
-{
-    declare_shop_with("routes: [" ADMIN_ROUTE "]");
-    (void)change(STORE_WITH("{prefix: /admin, redirect: /}"), NULL);
-    ASSERT_CHANGE(SITE("third", "shop", "any", ""), "side_effect third/admin");
-}
-
-TEST(a_preview_follows_the_exemption_that_its_wildcard_states, set_up, tear_down)
-{
-    allow_wildcard();
-    declare_shop_with(LOGIN);
-    add_instance("blog", "a.dev.example", "");
-    ASSERT_CHANGE(SITE("*.dev", "blog", "any", DOCS_ROUTE ", login: none}]"),
-                  "opened *.dev/docs, opened a.dev/docs");
-}
-
-TEST(deleting_a_site_with_a_login_requires_force, set_up, tear_down)
-{
-    declare_shop_with(LOGIN);
-    assert_string_equal(change("", "shop.example"), "deleted_allowlist shop/");
-}
-
-TEST(a_login_without_an_instance_takes_its_site_down, set_up, tear_down)
-{
-    declare_shop_with("");
-    add_instance("portal", "portal.example", "");
-    ASSERT_CHANGE(SHOP_WITH("login: {service: portal, path: /check}"), "outage shop/");
-    assert_message("its login needs an instance of portal");
 }
