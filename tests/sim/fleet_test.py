@@ -2,6 +2,7 @@
 """Tests the simulated fleet: fleet_test.py PROGRAM. The runs are deterministic, so each CPU time is a weighted count of
 messages, handshakes and turns."""
 
+import itertools
 import json
 import subprocess
 import sys
@@ -43,9 +44,15 @@ class Fleet(unittest.TestCase):
             self.assertLess(results["start"]["served_s"], 150, option)
 
     def test_the_oracles_notice_slow_servers(self):
-        runs = [simulate(40, "--slowdown", str(slowdown), "--grace", "0", "start") for slowdown in (400, 600, 1000)]
-        for fault in "removals", "timeouts":
-            self.assertTrue(any(code == 1 and results["start"][fault] for code, results in runs), fault)
+        """Even very slow servers remove a healthy host in only some runs, so the test tries several seeds."""
+        unseen = {"removals", "timeouts"}
+        for seed, slowdown in itertools.product(range(1, 13), (600, 900)):
+            code, results = simulate(40, "--seed", str(seed), "--slowdown", str(slowdown), "--grace", "0", "start")
+            if code == 1:
+                unseen = {fault for fault in unseen if not results["start"][fault]}
+            if not unseen:
+                break
+        self.assertFalse(unseen)
 
 
 if __name__ == "__main__":
