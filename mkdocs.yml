@@ -86,7 +86,6 @@ nav:
           - nginx in a container: how-to/nginx-in-a-container.md
           - Add to an existing nginx: how-to/existing-nginx.md
           - Rolling upgrade: how-to/rolling-upgrade.md
-          - Upgrade from 1.3: how-to/upgrade-from-1.3.md
           - Upgrade nginx: how-to/upgrade-nginx.md
           - Uninstall: how-to/uninstall.md
       - Monitoring and troubleshooting:

@@ -32,7 +32,7 @@ DNS_PLUGIN_ROWS = ["dns_processor/plugins.h", "dns_processor/plugin_rows.def"]
 BELOW_CLI = CORE + [ABI, "core/private_api", "core/output", "core/conf", "core/io", "core/local_system"]
 # The commands that administer a machine may include the private headers of the program.
 ADMIN = BELOW_CLI + ["core/cli", "modules/lib"]
-RESTORE = ["modules/control/backup_restore/backup_reader.h", "modules/control/backup_restore/control_restore.h", "modules/control/backup_restore/upgrade_findings.h"]
+RESTORE = ["modules/control/backup_restore/backup_reader.h", "modules/control/backup_restore/control_restore.h"]
 NGINX_BELOW = CORE + [ABI, "core/conf", "core/io", "core/private_api", "modules/lib/common", "modules/lib/nginx_config",
                       "modules/lib/nginx_protocol"]
 NGINX = ["ngx_hivemind/" + f for f in ("routing", "https", "node")]
@@ -199,7 +199,7 @@ PLUGIN_WORD_EXCEPTIONS = {
 }
 PLUGIN_WORD_EXCEPTIONS_MAX = 15
 
-# Program logic reads codes, not sentences. Only this file decodes the phrases of release 1.3.
+# Program logic reads codes, not sentences. Only this file decodes the phrases of release 2.0.
 PHRASE_DECODERS = "core/wire/legacy_phrases."
 # A call that searches or compares text: functions of libc and nginx, and helpers with the usual names.
 TEXT_SEARCH = re.compile(r"\b(\w*str[nl]?(?:case)?(?:strn?|cmp)|\w*mem(?:mem|cmp)|sscanf|fnmatch|hm_text_is|hm_bytes_equal"

@@ -1,6 +1,6 @@
 #include "core/service/site_selection.h"
 
-/* The rule tags of release 1.3, whose hosts may still be members. */
+/* The rule tags of release 1.3, which saved announcements may still have. */
 #define ROUTE_TAG        "route=/"
 #define STRIP_PREFIX_TAG HM_RESERVED_TAG_PREFIX "strip-prefix="
 #define REDIRECT_TAG     "redirect="

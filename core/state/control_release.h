@@ -1,16 +1,15 @@
-/* Recognizes the control nodes of release 1.3. The state machines of releases 1.3 and 2.0 emit
- * different events for the same log, so a control plane never has nodes of both releases. A cluster
- * is upgraded by the restore of a backup (docs/how-to/upgrade-from-1.3.md). */
+/* Recognizes the control nodes of release 1.3, in order to refuse them and their backups. The state
+ * machine of that release emits different events for the same log. */
 #pragma once
 
 #include "core/state/members.h"
 
-/* The last sentence of each refusal during that upgrade, without a period. */
-#define HM_UPGRADE_HELP "See `hivemind help upgrade-from-1.3`"
+/* The last sentence of each such refusal, without a period. */
+#define HM_UPGRADE_HELP "See `hivemind help upgrade`"
 /* The reason why a node does not follow a control plane. */
-#define HM_CONTROL_PLANE_OUTDATED                                                               \
-    "the control plane runs release 1.3, which a node of release 2.0 cannot join: upgrade the " \
-    "control nodes first, or install release 1.3 on this machine. " HM_UPGRADE_HELP
+#define HM_CONTROL_PLANE_OUTDATED                                                                 \
+    "the control plane runs release 1.3, which this release cannot join: install release 1.3 on " \
+    "this machine, and upgrade the cluster to release 2.0.0 first. " HM_UPGRADE_HELP
 
 /* Returns true if the member has role control, and runs a release before 2.0. */
 bool hm_member_is_control_of_1_3(const struct hm_member *member);

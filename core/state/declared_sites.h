@@ -44,7 +44,7 @@ enum hm_site_use {
     HM_SITE_USE_REDIRECT, /* the service of the redirect's target */
     HM_SITE_USE_ROUTE,    /* also for a login, which selects instances like a route */
     HM_SITE_USE_LOGIN,
-    HM_SITE_USE_EXCLUSIVE, /* only in a backup of release 1.3 */
+    HM_SITE_USE_EXCLUSIVE, /* only in a cluster that was upgraded from release 1.3 */
 };
 
 /* Appends a key of HM_SCOPE_SITE_USES. */

@@ -19,8 +19,9 @@
 
 /* The highest level that this release supports. */
 #define HM_FEATURE_LEVEL HM_FEATURE_2_1
-/* The lowest level of a member. No cluster is bootstrapped or restored below this level. */
-#define HM_FEATURE_PEER_OLDEST HM_FEATURE_1_3
+/* The lowest level of a supported member. No cluster is bootstrapped below this level. A journal or
+ * a backup of release 2.0 can still have the level of release 1.3. */
+#define HM_FEATURE_PEER_OLDEST HM_FEATURE_2_0
 /* The lowest format of a data directory; lower formats belong to releases 0.x. The data directories
  * of hosts still have this format. */
 #define HM_FEATURE_OLDEST HM_FEATURE_1_0

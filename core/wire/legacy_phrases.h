@@ -1,4 +1,4 @@
-/* Phrases that are wire format: nodes or commands of release 1.3 send them without a code, or
+/* Phrases that are wire format: nodes or commands of release 2.0 send them without a code, or
  * search for them. They must not change while such a release is supported, and
  * tests/unit/wire/test_legacy_phrases.c pins them.
  *

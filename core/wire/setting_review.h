@@ -3,7 +3,7 @@
 
 /* A request to the role `control`, besides enum hm_split_request.
  *
- * With an empty body, the request reviews all traffic splits. Returns one human-readable warning on
+ * The request has no body, and reviews all traffic splits. Returns one human-readable warning on
  * each line. */
 #define HM_SETTING_REVIEW_REQUEST 16u
 
@@ -38,6 +38,5 @@
 #define HM_LOGIN_LOCATIONS_REQUEST 25u
 
 /* A request to the role `nginx`, without a body. Returns one warning on each line for the declared
- * sites that a `server` block of that nginx hides. Release 1.3 may send a body, and then gets an
- * empty reply. */
+ * sites that a `server` block of that nginx hides. */
 #define HM_HIDDEN_SITES_REQUEST 56u

@@ -3,9 +3,8 @@
 #pragma once
 
 enum hm_site_request {
-    /* The requests with which release 1.3 lists and changes sites. They fail with advice. */
-    HM_SITE_REQUEST_LIST_1_3 = 64,
-    HM_SITE_REQUEST_CHANGE_1_3,
+    /* The numbers 64 and 65 were requests of release 1.3, and must not be reused. */
+
     /* The body is "SERVICE NAME..", with at most twice HM_VHOSTS_MAX names. Fails with HM_NOT_FOUND
      * unless all names are declared for the service. */
     HM_SITE_REQUEST_CHECK_NAMES = 67,

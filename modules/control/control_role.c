@@ -37,8 +37,6 @@ static const struct hm_request_type request_types[] = {
     {HM_SITE_REQUEST_CHANGE, "change sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SITE_REQUEST_LIST, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SITE_REQUEST_REVIEW, "review sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_SITE_REQUEST_LIST_1_3, "list sites (1.3)", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_SITE_REQUEST_CHANGE_1_3, "change sites (1.3)", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SITE_REQUEST_CHECK_NAMES, "check site names", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_LIST, "list splits", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_GET, "get split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
@@ -120,10 +118,6 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
 {
     struct control_role *role = hm_module_state(ctx);
     switch (request->number) {
-    case HM_SITE_REQUEST_LIST_1_3:
-    case HM_SITE_REQUEST_CHANGE_1_3:
-        hm_site_requests_refuse_1_3(ctx, request);
-        break;
     case HM_TRAFFIC_REQUEST_FIGURES:
     case HM_TRAFFIC_REQUEST_ERRORS:
         hm_traffic_collector_on_request(&role->traffic, ctx, request);

@@ -6,7 +6,6 @@ module = {
     'backup_restore/control_restore.c',
     'backup_restore/locked_directory.c',
     'backup_restore/stopped_rejoin.c',
-    'backup_restore/upgrade_findings.c',
     'commands.c',
     'control_role.c',
     'control_settings.c',

@@ -50,8 +50,6 @@ static void review_splits(const struct hm_module_ctx *ctx, struct hm_buf *out)
 void hm_setting_review_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     HM_LOCAL(hm_buf, warnings);
-    if (request->body.size == 0) { /* with a body, release 1.3 asks about wildcards */
-        review_splits(ctx, &warnings);
-    }
+    review_splits(ctx, &warnings);
     hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&warnings)});
 }

@@ -100,7 +100,7 @@ static void revert_files(const struct generated_files *files)
 }
 
 /* Writes the files and tests them with nginx. After a failure, the files are as before. */
-static int put_files(struct hm_setup_steps *steps, uint32_t level, struct generated_files *files)
+static int put_files(struct hm_setup_steps *steps, struct generated_files *files)
 {
     const struct hm_nginx_install *nginx = &steps->plan->nginx;
     HM_LOCAL(hm_buf, text);
@@ -108,7 +108,7 @@ static int put_files(struct hm_setup_steps *steps, uint32_t level, struct genera
     int code = hm_setup_write_file(steps, nginx->files.node, &text, &files->node);
     if (code == EXIT_OK) {
         hm_buf_clear(&text);
-        hm_setup_write_nginx_sites(steps->plan, level, &text);
+        hm_setup_write_nginx_sites(steps->plan, &text);
         code = hm_setup_write_file(steps, nginx->files.sites, &text, &files->sites);
     }
     if (code == EXIT_OK) {
@@ -445,19 +445,17 @@ static int activate_files(struct hm_setup_steps *steps, const struct generated_f
     return code == EXIT_OK && !is_edited && !has_local_address(plan) ? EXIT_FAILED : code;
 }
 
-/* Writes and activates the files for a cluster with the feature level `level`. */
-static int configure_nginx(struct hm_setup_steps *steps, uint32_t level, bool is_node_prepared)
+/* Writes and activates the files. */
+static int configure_nginx(struct hm_setup_steps *steps)
 {
     const struct hm_setup_plan *plan = steps->plan;
     HM_LOCAL(generated_files, files);
     bool was_running = hm_nginx_find_master(&plan->nginx) != 0;
-    int code = put_files(steps, level, &files);
+    int code = put_files(steps, &files);
     if (code != EXIT_OK) {
         return code;
     }
-    if (!is_node_prepared) {
-        code = prepare_node(steps);
-    }
+    code = prepare_node(steps);
     if (code == EXIT_OK) {
         code = activate_files(steps, &files);
     }
@@ -483,12 +481,5 @@ int hm_setup_step_nginx(struct hm_setup_steps *steps)
     if (!is_port_free(plan) || !has_includes(plan)) {
         return EXIT_FAILED;
     }
-    uint32_t assumed_level = hm_setup_query_feature_level(plan);
-    int code = configure_nginx(steps, assumed_level, false);
-    if (code != EXIT_OK) {
-        return code;
-    }
-    /* A machine without a daemon learns the level only after its nginx has joined. */
-    uint32_t level = hm_setup_query_feature_level(plan);
-    return level == assumed_level ? EXIT_OK : configure_nginx(steps, level, true);
+    return configure_nginx(steps);
 }

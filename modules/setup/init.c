@@ -5,7 +5,6 @@
 #include "core/io/disk/key_file.h"
 #include "modules/control/backup_restore/backup_reader.h"
 #include "modules/control/backup_restore/control_restore.h"
-#include "modules/control/backup_restore/upgrade_findings.h"
 #include "modules/lib/provisioning/plan.h"
 #include "modules/setup/commands.h"
 #include "modules/setup/script_runner.h"
@@ -49,7 +48,7 @@ static const struct argp_option options[] = {
     {"no-resolver", HM_OPTION_NO_RESOLVER, NULL, 0, HM_SETUP_NO_RESOLVER_HELP},
     {"dry-run", KEY_DRY_RUN, NULL, 0, "Print the files without changing anything"},
     {"replace", KEY_REPLACE, NULL, 0, HM_RESTORE_REPLACE_HELP},
-    {"force", KEY_FORCE, NULL, 0, HM_FINDINGS_FORCE_HELP},
+    {"force", KEY_FORCE, NULL, 0, HM_BACKUP_FORCE_HELP},
     {"key", KEY_KEY, "KEYFILE|-", 0,
      "File with the cluster key for a restore, or - to be prompted. Backups do not contain the key "
      "(default: " HM_SETUP_KEY ")"},
@@ -201,10 +200,6 @@ static int read_backup(struct hm_invocation *invocation)
         file = hm_buf_text(&path);
     }
     int code = hm_backup_reader_load(file, true, &init->backup);
-    bool is_forced = hm_invocation_option(invocation, KEY_FORCE) != NULL;
-    if (code == EXIT_OK && !hm_upgrade_findings_permit_restore(init->backup.state, is_forced)) {
-        code = EXIT_FAILED;
-    }
     if (code == EXIT_OK) {
         code = read_key(init, hm_invocation_option(invocation, KEY_KEY), file);
     }

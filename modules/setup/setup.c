@@ -161,7 +161,7 @@ static void print_files(const struct hm_setup_plan *plan)
     if (plan->roles & HM_SETUP_NGINX) {
         hm_setup_write_nginx_node(plan, &text);
         print_file(plan->nginx.files.node, &text);
-        hm_setup_write_nginx_sites(plan, hm_setup_query_feature_level(plan), &text);
+        hm_setup_write_nginx_sites(plan, &text);
         print_file(plan->nginx.files.sites, &text);
         hm_setup_write_nginx_snippet(plan, &text);
         print_file(plan->nginx.files.snippet, &text);

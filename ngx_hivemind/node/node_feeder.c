@@ -289,9 +289,7 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
     }
     HM_LOCAL(hm_buf, body);
     if (request->number == HM_HIDDEN_SITES_REQUEST) {
-        if (request->body.size == 0) {
-            hm_hidden_sites_append(hm_module_records(ctx), only->hiding_servers, &body);
-        }
+        hm_hidden_sites_append(hm_module_records(ctx), only->hiding_servers, &body);
         hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
     } else if (request->number == HM_NGINX_REQUEST_DIFFERENCES) {
         hm_local_config_compare(ctx, &body);

@@ -9,9 +9,7 @@
 #include <unistd.h>
 
 /* The file begins with 8 bytes of magic and the size of the copy (64 bits). */
-#define MAGIC "hmtable3"
-/* Release 1.3 must not load a newer table, because that release would ignore a login. */
-#define MAGIC_1_3    "hmtable2"
+#define MAGIC        "hmtable3"
 #define MAGIC_FAMILY "hmtable"
 #define HEADER_BYTES 16u
 
@@ -106,8 +104,7 @@ static enum hm_status load_header(struct hm_table_file *file)
     if (status == HM_OK && (header.size < HEADER_BYTES ||
                             memcmp(header.data, MAGIC_FAMILY, sizeof MAGIC_FAMILY - 1))) {
         status = HM_DAMAGED;
-    } else if (status == HM_OK && memcmp(header.data, MAGIC, 8) != 0 &&
-               memcmp(header.data, MAGIC_1_3, 8) != 0) {
+    } else if (status == HM_OK && memcmp(header.data, MAGIC, 8) != 0) {
         status = HM_STALE;
     } else if (status == HM_OK) {
         memcpy(&file->snapshot_bytes, header.data + 8, sizeof file->snapshot_bytes);

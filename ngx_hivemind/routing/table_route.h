@@ -141,7 +141,7 @@ bool hm_route_has_valid_checksum(const struct hm_route *route);
 struct hm_bytes hm_route_name(const struct hm_route *route);
 /* The service of a virtual host; `since` of a certificate. */
 struct hm_name hm_route_service(const struct hm_route *route);
-/* The traits of a virtual host; 0 for any other route, and in a table of release 1.3. */
+/* The traits of a virtual host; 0 for any other route. */
 static inline unsigned hm_route_traits(const struct hm_route *route)
 {
     return route->kind == HM_ROUTE_VHOST ? route->weights[0] % HM_SITE_TRAIT_SETS : 0;

@@ -16,7 +16,6 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 #define IS_REPAIRED 1u /* the checksums are corrected first */
-#define IS_CURRENT  2u /* otherwise the file is from release 1.3 */
 
 struct fixture {
     struct hm_table table;
@@ -63,7 +62,7 @@ static void repair_routes(uint8_t *at, size_t left)
 
 static void make_file(unsigned kind, struct hm_bytes bytes, struct hm_buf *out)
 {
-    hm_buf_append_text(out, kind & IS_CURRENT ? "hmtable3" : "hmtable2");
+    hm_buf_append_text(out, "hmtable3");
     hm_put_u64(out, 0);
     hm_buf_append(out, bytes.data, bytes.size);
     if (kind & IS_REPAIRED) {

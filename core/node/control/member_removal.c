@@ -10,7 +10,6 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
-#include "core/state/feature_hold.h"
 #include "core/state/outage_records.h"
 #include "core/wire/feature.h"
 
@@ -314,8 +313,8 @@ static void propose_removals(struct hm_node *node)
     }
 }
 
-/* Sends a message directly to every node that has a catalog and knows marks. Nobody relays marks,
- * so a plain member cannot hide the instances of other members. */
+/* Sends a message directly to every node that has a catalog. Nobody relays marks, so a plain
+ * member cannot hide the instances of other members. */
 static void send_to_catalogs(struct hm_node *node, const struct hm_message *message)
 {
     const struct hm_members *members = &node->view->members;
@@ -327,10 +326,8 @@ static void send_to_catalogs(struct hm_node *node, const struct hm_message *mess
         hm_rings_neighbors(&members->state_rings, 0, &(struct hm_id){{0}}, true, numbers, count);
     HM_EACH(numbers, count, number) {
         const struct hm_member *member = hm_members_at(members, *number);
-        if (hm_member_supported_level(member) >= HM_FEATURE_2_0) {
-            hm_io_queue_send_bytes(node, &(struct hm_peer){member->id, member->addr},
-                                   hm_buf_view(&bytes));
-        }
+        hm_io_queue_send_bytes(node, &(struct hm_peer){member->id, member->addr},
+                               hm_buf_view(&bytes));
     }
 }
 

@@ -2,7 +2,6 @@
 
 #include "core/crypto/node_key.h"
 #include "core/log/format_file.h"
-#include "core/node/control/upgrade_hold.h"
 #include "core/node/log_management/named_logs.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/data_format.h"
@@ -10,7 +9,6 @@
 #include "core/service/lost_check.h"
 #include "core/service/lost_instance.h"
 #include "core/state/authorization.h"
-#include "core/state/control_release.h"
 #include "core/state/feature_hold.h"
 
 #include <stdio.h>
@@ -449,11 +447,6 @@ enum hm_status hm_restore(const struct hm_restore_config *config, struct hm_back
                                         hm_restore_epoch(&check->file.head, config->known_epoch)};
     restoring.generation = restoring.epoch << 32 | chance;
     restoring.survivor = config->self;
-    /* Without the hold, a machine of release 1.3 that is switched off might be unable to return. */
-    if (hm_control_plane_runs_1_3(&hm_state_view(check->state)->members)) {
-        struct hm_voter self = {.id = config->self.id, .addr = config->self.addr, .voting = true};
-        hm_upgrade_hold_add_to_backup(check, &self, restoring.generation);
-    }
     hm_feature_hold_lower_level(check->state, &restoring.survivor);
     restoring.logs = hm_logs_new(&(struct hm_logs_config){
         .self = {config->self.id, config->self.addr}, .secret = config->seed, .durable = true});

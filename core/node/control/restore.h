@@ -88,8 +88,7 @@ struct hm_node_announcements hm_restore_list_drained(const struct hm_restore_con
 
 #define HM_RESTORE_DRAINS        "host-drained"
 #define HM_RESTORE_ANNOUNCEMENTS "host-announcements"
-/* Restores a verified backup, and frees the states in `check`. A backup of release 1.3 also gets
- * the upgrade hold. Writes the journal with all logs,
+/* Restores a verified backup, and frees the states in `check`. Writes the journal with all logs,
  * then the services that the node with this name had announced, and finally renames the identity
  * into place. An interrupted restore has no identity, and so is never mistaken for a complete
  * restore. Returns the first error from `write`. */

@@ -59,17 +59,18 @@ static enum hm_status check_log(const struct hm_backup_check *check,
     return fits ? HM_OK : HM_DAMAGED;
 }
 
-static enum hm_status check_level(const struct hm_state *state, struct hm_buf *error)
+/* Release 1.3 kept allowlists outside of declarations, so its restricted sites would become public.
+ * The level alone does not identify that release, because release 2.0 can hold the same level. */
+static enum hm_status check_release(const struct hm_state *state, struct hm_buf *error)
 {
-    uint32_t level = hm_state_feature(state);
-    if (level >= HM_FEATURE_1_3) {
+    if (hm_state_feature(state) >= HM_FEATURE_1_3 &&
+        !hm_control_plane_runs_1_3(&hm_state_view(state)->members)) {
         return HM_OK;
     }
-    hm_buf_printf(error,
-                  "the backup has feature level %u, but this release requires level %u: upgrade "
-                  "all nodes to release 1.3, run `hivemind upgrade finalize`, and make a new "
-                  "backup. " HM_UPGRADE_HELP,
-                  level, HM_FEATURE_1_3);
+    hm_buf_append_text(
+        error, "the backup is from release 1.3 or earlier, whose site rules this release "
+               "does not enforce. Restore the backup with the release that wrote it, "
+               "upgrade the cluster to release 2.0.0, and make a new backup. " HM_UPGRADE_HELP);
     return HM_WRONG_FEATURE;
 }
 
@@ -90,7 +91,7 @@ enum hm_status hm_backup_check(struct hm_backup_check *check, bool keeps, hm_bac
         }
     }
     hm_backup_close(&check->file);
-    return status == HM_OK ? check_level(check->state, error) : status;
+    return status == HM_OK ? check_release(check->state, error) : status;
 }
 
 void hm_backup_check_fini(struct hm_backup_check *check)

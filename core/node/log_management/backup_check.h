@@ -13,10 +13,10 @@ struct hm_backup_check {
 };
 
 /* Reads and verifies a complete file, and retains the states of its logs if `keeps` is true.
- * Returns the errors of hm_backup_next(), HM_WRONG_FEATURE if the feature level is below that of
- * release 1.3, or HM_DAMAGED if a log's state cannot be decoded or
- * does not match the header. The states of role logs are verified by their roles. On failure,
- * `error` contains a message. The caller must always call hm_backup_check_fini(). */
+ * Returns the errors of hm_backup_next(), HM_WRONG_FEATURE if a release before 2.0 wrote the
+ * backup, or HM_DAMAGED if a log's state cannot be decoded or does not match the header. The states
+ * of role logs are verified by their roles. On failure, `error` contains a message. The caller must
+ * always call hm_backup_check_fini(). */
 HM_MUST_USE enum hm_status hm_backup_check(struct hm_backup_check *check, bool keeps,
                                            hm_backup_source *source, void *context,
                                            struct hm_buf *error);

@@ -14,6 +14,19 @@ uint32_t hm_feature_level(const struct hm_node *node)
     return node->control.state ? hm_state_feature(node->control.state) : node->level;
 }
 
+void hm_feature_level_warn_if_unsupported(struct hm_node *node)
+{
+    uint32_t level = node->control.state ? hm_state_feature(node->control.state) : 0;
+    if (level == 0 || level >= HM_FEATURE_PEER_OLDEST) {
+        return;
+    }
+    hm_io_queue_log(node, HM_LOG_WARN, "feature level too low",
+                    "level=%u required=%u consequence=\"the cluster admits nodes of release %s, "
+                    "which this release does not support\" hint=\"upgrade those nodes to release "
+                    "2.0.0, and run `hivemind upgrade finalize`\"",
+                    level, HM_FEATURE_PEER_OLDEST, hm_feature_release(level));
+}
+
 static bool needs_query(const struct hm_node *node)
 {
     return !node->control.state && node->phase == HM_PHASE_MEMBER &&

@@ -3,6 +3,7 @@
 #include "core/node/member/user_events.h"
 
 #include "core/node/consumer/initial_sync.h"
+#include "core/node/member/feature_level.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"
@@ -29,6 +30,7 @@ static void note_caught_up(struct hm_node *node)
         node->caught_up = true;
         node->caught_up_index = node->view->index;
         hm_initial_sync_reload_catalog(node); /* the roles can use the state now */
+        hm_feature_level_warn_if_unsupported(node);
     }
 }
 

@@ -40,12 +40,13 @@ static enum hm_status check_text(struct hm_node *node, struct hm_bytes content, 
         return HM_WRONG_FEATURE;
     }
     if (has_journal && file.format < journal_format(node)) {
-        hm_buf_printf(error,
-                      "the data directory has the Raft log of hivemind %s, which this release "
-                      "cannot replay. The log is unchanged. Stop all control nodes, restore a "
-                      "backup on one of them with `hivemind control restore --replace`, and run "
-                      "`hivemind control rejoin` on the others. " HM_UPGRADE_HELP,
-                      file.release);
+        hm_buf_printf(
+            error,
+            "the data directory has the Raft log of hivemind %s, which this release "
+            "cannot replay. The log is unchanged. Install that release again, and upgrade "
+            "the cluster to release 2.0.0 first. If the other control nodes are already "
+            "upgraded, run `hivemind control rejoin` instead. " HM_UPGRADE_HELP,
+            file.release);
         return HM_WRONG_FEATURE;
     }
 

@@ -1,7 +1,6 @@
 /* `hivemind control backup`: writes a backup of the control plane to a file, or checks one. */
 #include "core/local_system/generated_file.h"
 #include "modules/control/backup_restore/backup_reader.h"
-#include "modules/control/backup_restore/upgrade_findings.h"
 #include "modules/control/commands.h"
 
 #include <errno.h>
@@ -18,9 +17,8 @@ enum { KEY_CHECK = 0x400, KEY_FORCE, KEY_LOCAL = 'l' };
 
 static const struct argp_option options[] = {
     {"check", KEY_CHECK, NULL, 0,
-     "Verify and describe the existing backup FILE instead of writing a backup. For a backup of "
-     "release 1.3, also list what this release would serve differently"},
-    {"force", KEY_FORCE, NULL, 0, HM_FINDINGS_FORCE_HELP " (with --check)"},
+     "Verify and describe the existing backup FILE instead of writing a backup"},
+    {"force", KEY_FORCE, NULL, 0, HM_BACKUP_FORCE_HELP},
     {"local", KEY_LOCAL, NULL, 0,
      "Back up this node's copy of the data, which may be out of date. Works without quorum. Only "
      "logs that this node does not store are fetched from other nodes"},
@@ -190,18 +188,14 @@ static int check_backup(const struct hm_invocation *invocation)
     if (code != EXIT_OK) {
         return code;
     }
-    HM_LOCAL(hm_upgrade_findings, findings);
-    hm_upgrade_findings_find(found.state, &findings);
     if (invocation->options.json) {
         json_t *report = hm_backup_reader_json(&found);
-        json_object_set_new(report, "findings", hm_upgrade_findings_json(&findings));
+        json_object_set_new(report, "findings", json_array()); /* a stable key of release 2.0 */
         hm_json_print(report);
     } else {
         hm_backup_reader_print(&found);
-        hm_upgrade_findings_print(&findings);
     }
-    bool is_forced = hm_invocation_option(invocation, KEY_FORCE) != NULL;
-    return hm_upgrade_findings_accept(&findings, is_forced) ? EXIT_OK : EXIT_FAILED;
+    return EXIT_OK;
 }
 
 static int run_backup(struct hm_invocation *invocation)

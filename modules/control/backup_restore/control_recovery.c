@@ -221,7 +221,7 @@ const struct hm_command hm_command_control_rejoin = {
            "automatically. If `hivemind status` on such a node reports another control plane, this "
            "command makes the node abandon its own control plane and join the other.\v"
            "On a stopped node, the command quarantines the control data, and the node joins "
-           "at its next start. Use this during the upgrade from release 1.3.",
+           "at its next start. Use this during a rollback or a restore.",
     .connects_late = true,
     .options = rejoin_options,
     .run = run_rejoin,

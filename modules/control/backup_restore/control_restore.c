@@ -10,10 +10,8 @@
 #include "core/node/runtime/data_directory.h"
 #include "core/service/lost_check.h"
 #include "core/state/authorization.h"
-#include "core/state/control_release.h"
 #include "modules/control/backup_restore/backup_reader.h"
 #include "modules/control/backup_restore/locked_directory.h"
-#include "modules/control/backup_restore/upgrade_findings.h"
 #include "modules/lib/common/connection_probe.h"
 
 #include <hivemind/sites.h>
@@ -39,7 +37,7 @@ static const struct argp_option options[] = {
      "Allow a cluster key that differs from the backup's key, to create a copy that is isolated "
      "from the original cluster, or to restore a backup from before a key rotation"},
     {"replace", KEY_REPLACE, NULL, 0, HM_RESTORE_REPLACE_HELP},
-    {"force", KEY_FORCE, NULL, 0, HM_FINDINGS_FORCE_HELP},
+    {"force", KEY_FORCE, NULL, 0, HM_BACKUP_FORCE_HELP},
     {0},
 };
 
@@ -297,17 +295,6 @@ static enum hm_status clear_directory(struct restore *restore)
     return status;
 }
 
-static void note_upgrade(const struct restore *restore, const struct hm_backup_check *check)
-{
-    if (hm_control_plane_runs_1_3(&hm_state_view(check->state)->members)) {
-        hm_buf_append_text(restore->notes,
-                           "  - The backup is from release 1.3, so the upgrade hold is set. "
-                           "Upgrade the other control nodes, and run `hivemind control rejoin` "
-                           "there. Then upgrade the remaining machines, and run `hivemind upgrade "
-                           "finalize`. " HM_UPGRADE_HELP ".\n");
-    }
-}
-
 static void note_lost_checks(const struct restore *restore, const struct hm_backup_check *check)
 {
     HM_LOCAL(hm_arena, arena);
@@ -390,7 +377,6 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
             "files: restrictions that you added after the backup are lost.\n"
             "  - If a control node was stolen or compromised, rotate both keys: see "
             "`hivemind help compromised-control-node`.\n");
-        note_upgrade(restore, check);
         note_lost_checks(restore, check);
         note_drains(restore, check);
         hm_backup_reader_describe_splits(check, restore->notes);
@@ -571,10 +557,6 @@ static int run_restore(struct hm_invocation *invocation)
         hm_settings_read(file ? file : HM_SETUP_FILE, &loader, &settings, &error) != HM_OK) {
         fwrite(error.data, 1, error.size, stderr);
         code = EXIT_USAGE;
-    }
-    bool is_forced = hm_invocation_option(invocation, KEY_FORCE) != NULL;
-    if (code == EXIT_OK && !hm_upgrade_findings_permit_restore(check.state, is_forced)) {
-        code = EXIT_FAILED;
     }
     if (code == EXIT_OK) {
         code = restore_node(&settings, &check, invocation);

@@ -67,7 +67,8 @@ static bool refuse_request(struct hm_module_ctx *ctx, const struct hm_role_reque
     return false;
 }
 
-/* Those nodes would apply the rules of release 1.3 to a change, or could not decode the change. */
+/* Those nodes would apply the rules of release 1.3 to a change, or could not decode the change.
+ * They can still be members after the restore of a backup that release 2.0 wrote at level 10. */
 static struct hm_outdated_members find_outdated_consumers(const struct hm_module_ctx *ctx)
 {
     const struct hm_members *members = &hm_state_view(hm_module_state_machine(ctx))->members;
@@ -101,13 +102,6 @@ bool hm_site_requests_accept(struct hm_module_ctx *ctx, const struct hm_role_req
     }
     *out = message.sites_command;
     return true;
-}
-
-void hm_site_requests_refuse_1_3(struct hm_module_ctx *ctx, const struct hm_role_request *request)
-{
-    (void)refuse_request(ctx, request, HM_WRONG_FEATURE,
-                         "this node runs release 1.3, but the control plane runs 2.0. Run site "
-                         "commands on a node with release 2.0");
 }
 
 /* ---- the commit ---- */

@@ -17,8 +17,6 @@ struct hm_site_requests {
 HM_MUST_USE bool hm_site_requests_accept(struct hm_module_ctx *ctx,
                                          const struct hm_role_request *request,
                                          struct hm_arena *arena, struct hm_sites_command *out);
-/* Replies to a site command of release 1.3. */
-void hm_site_requests_refuse_1_3(struct hm_module_ctx *ctx, const struct hm_role_request *request);
 
 /* The node must have the cluster's state, and the caller must have authorized the request. */
 void hm_site_requests_on_change(struct hm_site_requests *requests, struct hm_module_ctx *ctx,

@@ -199,8 +199,7 @@ static void write_header_removal(const struct hm_nginx_install *nginx, struct hm
              "    proxy_set_header X-Real-IP \"\";\n");
 }
 
-/* The module replaces the path and the service of these requests. The block uses nothing that
- * release 1.3 lacks, so the configuration stays valid after a rollback. */
+/* The module replaces the path and the service of these requests. */
 static void write_login_location(struct hm_buf *out)
 {
     hm_buf_append_text(
@@ -284,8 +283,7 @@ void hm_setup_write_nginx_snippet(const struct hm_setup_plan *plan, struct hm_bu
     write_proxy_directives(plan, out);
 }
 
-void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, uint32_t level,
-                                struct hm_buf *out)
+void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf *out)
 {
     hm_buf_append_text(
         out, "# Proxies the virtual hosts registered with `hivemind announce NAME PORT --vhost "
@@ -317,11 +315,8 @@ void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, uint32_t level
                        "    server_name " HM_SETUP_NGINX_STATUS ";\n"
                        "    location / { allow 127.0.0.0/8; allow ::1; deny all; "
                        "hivemind_status; }\n"
-                       "    location = " HM_SETUP_NGINX_ALIVE " { access_log off; return 204; }\n");
-    if (level >= HM_FEATURE_2_0) {
-        hm_buf_append_text(out,
-                           "    location = /ready { access_log off; hivemind_ready; }  # for an "
-                           "external load balancer\n");
-    }
-    hm_buf_append_text(out, "}\n");
+                       "    location = " HM_SETUP_NGINX_ALIVE " { access_log off; return 204; }\n"
+                       "    location = /ready { access_log off; hivemind_ready; }  # for an "
+                       "external load balancer\n"
+                       "}\n");
 }

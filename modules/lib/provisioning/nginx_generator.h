@@ -6,10 +6,7 @@
 /* Each function appends the content of a file, without the first line, which hm_generated_file_seal
  * writes. */
 void hm_setup_write_nginx_node(const struct hm_setup_plan *plan, struct hm_buf *out);
-/* Omits the settings that the release with feature level `level` rejects, so that nginx still
- * starts after a rollback to that release. */
-void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, uint32_t level,
-                                struct hm_buf *out);
+void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf *out);
 /* The body of the generated server without its names, for the operator's own `server` blocks. */
 void hm_setup_write_nginx_snippet(const struct hm_setup_plan *plan, struct hm_buf *out);
 

@@ -16,10 +16,9 @@
 #include <stdio.h>
 #include <time.h>
 
-#define STEP_MS    20
-#define ANSWER_MS  1000
-#define MEMBERS_MS 5000
-#define END_MS     30000
+#define STEP_MS   20
+#define ANSWER_MS 1000
+#define END_MS    30000
 /* How long a rejection is tolerated: a machine that has just failed or been reinstalled holds
  * its name this long, and a newly authorized node retries within this time. */
 #define REFUSED_MS  5000
@@ -251,20 +250,6 @@ bool hm_setup_query_members(const struct hm_setup_plan *plan, const struct hm_me
         hm_control_path(hm_setup_name_nginx(plan).text, &path);
     }
     return hm_control_query(hm_buf_text(&path), query, timeout, HM_MSG_members_reply, arena, reply);
-}
-
-uint32_t hm_setup_query_feature_level(const struct hm_setup_plan *plan)
-{
-    HM_LOCAL(hm_arena, arena);
-    const struct hm_message query = HM_MSG(members_query, .role = hm_name_of("control"));
-    struct hm_message reply;
-    uint32_t level = HM_FEATURE_LEVEL;
-    if (hm_setup_query_members(plan, &query, MEMBERS_MS, &arena, &reply)) {
-        HM_EACH(reply.members_reply.members, reply.members_reply.members_count, view) {
-            level = hm_min(level, (uint32_t)view->member.feature);
-        }
-    }
-    return level;
 }
 
 /* ---- DNS ---- */

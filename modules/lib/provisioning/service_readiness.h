@@ -9,9 +9,6 @@ bool hm_setup_node_runs(const struct hm_setup_plan *plan);
 bool hm_setup_await_end(int pid);
 /* Waits until the node is healthy. Returns false on timeout, with the node's summary in `why`. */
 bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, struct hm_buf *why);
-/* Returns the lowest feature level that a control node reports, which is the previous release's
- * level during an upgrade hold. Returns this release's level if the local node does not respond. */
-uint32_t hm_setup_query_feature_level(const struct hm_setup_plan *plan);
 /* Sends a members_query to this machine's daemon or, without a daemon, to its nginx node. */
 bool hm_setup_query_members(const struct hm_setup_plan *plan, const struct hm_message *query,
                             hm_ms timeout, struct hm_arena *arena, struct hm_message *reply);

@@ -1,4 +1,4 @@
-"""The check and the restore of a stored backup of release 1.3, and the guards against the Raft log of that release."""
+"""The refusal of a backup and of a Raft log of release 1.3, and the guards for a cluster that still has its feature level."""
 
 import json
 import pathlib
@@ -13,48 +13,34 @@ from upgrade_cluster import SETTLE_S
 
 # Release 1.3.0 wrote this backup, of a cluster with the control node c1 and the failed host h1.
 BACKUP = pathlib.Path(__file__).with_name("release_1_3.backup")
-# The kind of each finding, the beginning of its text, and a part of its fix.
-FINDINGS = [
-    ("removed_tag", "blog:1 on c1 has the tags of removed options: route=/login=login", "hivemind site export"),
-    ("removed_tag", "forum:1 on c1 has the tags of removed options: allow=any", "--public"),
-    ("exclusive", "second.home.arpa would be published", "remove `--vhost second.home.arpa`"),
-    ("stored_allowlist", "wiki.home.arpa is not declared", 'service: wiki, allow: ["private", "203.0.113.7"], exclusive: []'),
-    ("retained_rule", "wiki.home.arpa would lose a rule that is retained from host h1", "hivemind forget h1"),
-    ("inherited_route", "a.test.home.arpa would inherit the route /login -> login", "declare a.test.home.arpa"),
-    ("no_instance", "blog.home.arpa would have no instance", "declare the site blog.home.arpa"),
-    ("no_instance", "public.home.arpa would have no instance", "without --internal"),
-    ("no_instance", "shop.home.arpa/api would have no instance", "`hivemind announce api PORT` without --vhost"),
-]
+# Release 2.0.0 wrote this backup during the upgrade hold, of a cluster with the control node c1 and the host h1 of release 1.3.
+HELD_BACKUP = pathlib.Path(__file__).with_name("held_at_level_10.backup")
+LEVEL_WARNING = "feature level too low"
 
 
-def test_the_check_lists_each_finding_with_its_fix():
-    result = hivemind("control", "backup", "--check", BACKUP, "--format", "json")
-    assert result.returncode == 1 and "--force" in result.stderr, result
-    findings = json.loads(result.stdout)["findings"]
-    assert len(findings) == len(FINDINGS), findings
-    for finding, (kind, text, fix) in zip(findings, FINDINGS):
-        assert finding["kind"] == kind and finding["text"].startswith(text) and fix in finding["fix"], finding
-    forced = hivemind("control", "backup", "--check", BACKUP, "--force")
-    assert forced.returncode == 0 and all(text in forced.stdout and fix in forced.stdout for _, text, fix in FINDINGS), forced
-
-
-def test_the_restore_needs_force_and_sets_the_hold():
+@pytest.mark.parametrize("force", [[], ["--force"]])
+def test_a_backup_of_1_3_is_refused(force):
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control")
-        restore = "control", "restore", BACKUP, "--other-key", "--yes", "-c", node.file
-        refused = hivemind(*restore)
-        assert refused.returncode == 1 and FINDINGS[0][1] in refused.stdout and not node.data.exists(), refused
-        assert hivemind(*restore, "--force").returncode == 0
-        until("the node is healthy", node.start().is_healthy)
-        assert "upgrade_hold" in node.facts() and node.facts()["control.feature"] == "11"
-        assert "upgrade finalize" in run_refused(node, "log delete", "Hivemind-Upgrade-Hold")
+        for command in ("backup", "--check", BACKUP), ("restore", BACKUP, "--other-key", "--yes", "-c", node.file):
+            refused = hivemind("control", *command, *force)
+            assert refused.returncode == 1 and "upgrade the cluster to release 2.0.0" in refused.stderr, refused
+        assert not node.data.exists()
 
-        backup = cluster.dir / "control.backup"
-        run_ok(node, "control backup", backup)
-        assert json.loads(hivemind("control", "backup", "--check", backup, "--format", "json").stdout)["findings"] == []
-        assert node.stop() == 0
-        assert hivemind("control", "restore", backup, "--replace", "--yes", "-c", node.file).returncode == 0
-        until("the node is healthy again", node.start().is_healthy)
+
+def test_a_backup_of_2_0_at_level_10_is_restored_with_a_warning():
+    check = hivemind("control", "backup", "--check", HELD_BACKUP, "--force", "--format", "json")
+    assert check.returncode == 0 and json.loads(check.stdout)["findings"] == [], check
+    with Cluster() as cluster:
+        node = cluster.add("c1", free_ports(1)[0], "control")
+        restore = hivemind("control", "restore", HELD_BACKUP, "--other-key", "--yes", "--force", "-c", node.file)
+        assert restore.returncode == 0, restore
+        until("the node is healthy", node.start().is_healthy)
+        assert node.logged(LEVEL_WARNING)
+
+        # The host h1 does not run, so the leader removes that member.
+        until("the hold keeps the level of release 2.0", lambda: node.facts()["control.feature"] == "11", SETTLE_S)
+        assert "upgrade finalize" in run_refused(node, "log delete", "Hivemind-Upgrade-Hold")
         unconfirmed = node.cli("upgrade finalize")
         assert unconfirmed.returncode == 1 and "cannot rejoin until you upgrade them: h1\n" in unconfirmed.stderr, unconfirmed
         assert "upgrade_hold" in node.facts()
@@ -63,6 +49,12 @@ def test_the_restore_needs_force_and_sets_the_hold():
         assert "upgrade_hold" not in node.facts()
         assert "already final" in run_ok(node, "upgrade hold")
         run_ok(node, "log delete", "hivemind-upgrade-hold")
+
+        # The journal still begins at level 10.
+        assert node.stop() == 0
+        node.log.unlink()
+        until("the node is healthy again", node.start().is_healthy)
+        assert not node.logged(LEVEL_WARNING)
 
 
 def test_a_stopped_node_with_a_journal_of_1_3_rejoins():
@@ -100,11 +92,15 @@ def test_the_only_control_node_rejoins_only_with_force():
 
 @pytest.mark.full
 @pytest.mark.needs("root", "mounts")
-def test_the_package_refuses_to_upgrade_a_running_control_node():
-    def run_preinst(node, version):
-        script = 'mount -t tmpfs none /run && mkdir /run/hivemind && ln -s "$1" /run/hivemind && exec sh "$2" upgrade "$3"'
-        return subprocess.run(["unshare", "--mount", "sh", "-c", script, "sh", node.socket, ROOT / "debian/hivemind.preinst", version],
-                              env={**ENVIRONMENT, "PATH": f"{HIVEMIND.parent}:{ENVIRONMENT['PATH']}"},
+def test_the_package_refuses_to_upgrade_a_control_node_below_level_11():
+    def run_preinst(node, level):
+        """The installed program is a wrapper, which reports `level` instead of the committed level."""
+        wrapper = cluster.dir / "hivemind"
+        wrapper.write_text(f"#!/bin/sh\n'{HIVEMIND}' \"$@\" | sed '/control.feature/s/[0-9][0-9]*$/{level}/'\n")
+        wrapper.chmod(0o755)
+        script = 'mount -t tmpfs none /run && mkdir /run/hivemind && ln -s "$1" /run/hivemind && exec sh "$2" upgrade 2.0.0'
+        return subprocess.run(["unshare", "--mount", "sh", "-c", script, "sh", node.socket, ROOT / "debian/hivemind.preinst"],
+                              env={**ENVIRONMENT, "PATH": f"{cluster.dir}:{ENVIRONMENT['PATH']}"},
                               capture_output=True, text=True, check=False)
 
     with Cluster() as cluster:
@@ -113,9 +109,10 @@ def test_the_package_refuses_to_upgrade_a_running_control_node():
         host = cluster.add("h1", ports[1], "host", f"join: ['127.0.0.1:{ports[0]}']\n")
         for node in control, host:
             until(f"{node.name} is healthy", node.start().is_healthy)
-        refusal = run_preinst(control, "1.3.0")
-        assert refusal.returncode == 1 and "Upgrade from 1.3" in refusal.stdout, refusal
-        assert run_preinst(control, "2.0.0").returncode == 0
-        assert run_preinst(host, "1.3.0").returncode == 0
+        refusal = run_preinst(control, 10)
+        assert refusal.returncode == 1 and "`hivemind upgrade finalize`" in refusal.stdout, refusal
+        for level in 0, 11, 12:
+            assert run_preinst(control, level).returncode == 0, level
+        assert run_preinst(host, 10).returncode == 0
         assert control.stop() == 0
-        assert run_preinst(control, "1.3.0").returncode == 0
+        assert run_preinst(control, 10).returncode == 0

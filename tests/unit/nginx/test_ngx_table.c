@@ -509,6 +509,8 @@ TEST(a_corrupt_file_yields_its_valid_entries, set_up, tear_down)
     assert_int_equal(read_file(fixture, "web", &count, &is_complete), HM_DAMAGED);
     int fd = open(fixture->path, O_WRONLY | O_TRUNC);
     assert_int_equal(write(fd, "hmtable9 and more", 17), 17);
+    assert_int_equal(read_file(fixture, "web", &count, &is_complete), HM_STALE);
+    assert_int_equal(pwrite(fd, "hmtable2", 8, 0), 8); /* release 1.3 */
     close(fd);
     assert_int_equal(read_file(fixture, "web", &count, &is_complete), HM_STALE);
     unlink(fixture->path);

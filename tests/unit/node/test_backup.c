@@ -60,11 +60,12 @@ static void join(struct hm_replica *replica, struct hm_member member)
 }
 
 /* Two control nodes, a host, and the record of log `audit` with number 1. */
-static void fill_events(struct hm_replica *replica, uint32_t control_level)
+static void fill_events(struct hm_replica *replica, uint32_t control_level, uint8_t feeds)
 {
     struct hm_member controls[] = {member_of(1, "c1", &control_role),
                                    member_of(2, "c2", &control_role)};
     controls[0].feature = controls[1].feature = control_level;
+    controls[0].feeds = controls[1].feeds = feeds;
     struct hm_buf record = {0};
     struct hm_voter voters[] = {{.id = id_of(1), .voting = true}, {.id = id_of(2), .voting = true}};
     apply(replica, &(struct hm_message){.kind = HM_MSG_request_bootstrap,
@@ -101,13 +102,13 @@ struct source {
     struct hm_log_name names[3]; /* the third is not in the event log */
 };
 
-static void make_source_of_level(struct source *source, uint32_t control_level)
+static void make_source_of_level(struct source *source, uint32_t control_level, uint8_t feeds)
 {
     struct hm_replica events;
     struct hm_replica audit;
     *source = (struct source){.state = hm_state_new()};
     hm_replica_init(&events, &hm_state_machine, source->state);
-    fill_events(&events, control_level);
+    fill_events(&events, control_level, feeds);
     hm_replica_snapshot(&events, true, &source->events);
     source->index = hm_state_view(source->state)->index;
     hm_replica_init(&audit, &hm_list_machine, NULL);
@@ -127,7 +128,7 @@ static void make_source_of_level(struct source *source, uint32_t control_level)
 
 static void make_source(struct source *source)
 {
-    make_source_of_level(source, HM_FEATURE_LEVEL);
+    make_source_of_level(source, HM_FEATURE_LEVEL, 0);
 }
 
 static void end_source(struct source *source)
@@ -554,42 +555,34 @@ TEST(test_a_restored_node_continues)
     end_source(&source);
 }
 
-TEST(test_a_backup_from_before_1_3_is_refused)
+TEST(test_a_backup_of_1_3_or_earlier_is_refused)
 {
-    struct source source;
-    struct hm_buf file = {0};
-    struct hm_buf error = {0};
-    struct hm_backup_check check;
-    make_source_of_level(&source, HM_FEATURE_1_3 - 1);
-    make_file(&source, &file);
-    assert_int_equal(check_file(&check, hm_buf_view(&file), &error), HM_WRONG_FEATURE);
-    assert_true(says(&error, "upgrade all nodes to release 1.3"));
-    hm_backup_check_fini(&check);
-    end_all(&source, &file, &error);
+    for (uint32_t level = HM_FEATURE_1_2; level <= HM_FEATURE_1_3; level++) {
+        struct source source;
+        struct hm_buf file = {0};
+        struct hm_buf error = {0};
+        struct hm_backup_check check;
+        make_source_of_level(&source, level, 0);
+        make_file(&source, &file);
+        assert_int_equal(check_file(&check, hm_buf_view(&file), &error), HM_WRONG_FEATURE);
+        assert_true(says(&error, "upgrade the cluster to release 2.0.0"));
+        hm_backup_check_fini(&check);
+        end_all(&source, &file, &error);
+    }
 }
 
-/* No older member remains after this restore, so only the hold keeps the previous level. */
-TEST(test_restoring_a_backup_of_1_3_sets_the_hold)
+/* During the upgrade hold, the control nodes of release 2.0 report the level of release 1.3. */
+TEST(test_a_backup_of_2_0_is_restored_at_either_level)
 {
-    const struct hm_name hold = hm_name_of(HM_HOLD_LOG);
-    for (uint32_t level = HM_FEATURE_1_3; level <= HM_FEATURE_LEVEL; level++) {
+    for (uint32_t level = HM_FEATURE_1_3; level <= HM_FEATURE_2_0; level++) {
         struct source source;
         struct hm_buf file = {0};
         struct disk disk = {0};
-        struct running running;
-        make_source_of_level(&source, level);
+        make_source_of_level(&source, level, level == HM_FEATURE_1_3 ? HM_MEMBER_HOLDS_LEVEL : 0);
+        assert_int_equal(hm_state_feature(source.state), level);
         make_file(&source, &file);
         assert_int_equal(restore(&disk, hm_buf_view(&file)), HM_OK);
         run_restored(&disk, 1 + HM_EPOCH_RECOVERY, source.index);
-        start_as(&running, &disk, "c1", 1);
-        bool is_held = level == HM_FEATURE_1_3;
-        assert_int_equal(hm_state_feature(running.node->control.state),
-                         is_held ? HM_FEATURE_LEVEL - 1 : HM_FEATURE_LEVEL);
-        const struct hm_named_log *log = hm_named_logs_find(running.node, &hold);
-        assert_int_equal(log != NULL, is_held);
-        /* A log without a leader would make every backup fail. */
-        assert_true(!log || hm_raft_role(log->selection.raft) == HM_RAFT_LEADER);
-        end_restored(&running);
         end_disk(&disk);
         hm_buf_fini(&file);
         end_source(&source);

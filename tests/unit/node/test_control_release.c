@@ -1,5 +1,5 @@
-/* Tests that releases 1.3 and 2.0 never share a control plane or a journal. A node with feature
- * level 10 stands for release 1.3. */
+/* Tests that this release shares neither a control plane nor a journal with release 1.3. A node
+ * with feature level 10 stands for that release. */
 #include "core/node/control/recovery.h"
 #include "core/node/member/joining/joining.h"
 #include "core/node/runtime/data_format.h"
@@ -18,14 +18,14 @@ static void expect_refusal(const struct cluster *cluster, size_t number, const c
     assert_false(hm_recovery_has_log(cluster->nodes[number]));
 }
 
-TEST(test_no_node_of_2_0_joins_a_control_plane_of_1_3)
+TEST(test_no_newer_node_joins_a_control_plane_of_1_3)
 {
     const struct hm_module *const modules[] = {&control_module, &dns_module, &host_module};
     HM_EACH(modules, HM_COUNT(modules), module) {
         struct cluster cluster = {.feature = HM_FEATURE_1_3};
         start(&cluster, "c1", &control_module, true);
         run_for(&cluster, JOIN_MS);
-        cluster.feature = HM_FEATURE_2_0;
+        cluster.feature = HM_FEATURE_LEVEL;
         size_t newer = start(&cluster, "newer", *module, false);
         run_for(&cluster, JOIN_MS);
         expect_refusal(&cluster, newer, "the control plane runs release 1.3");
@@ -33,23 +33,17 @@ TEST(test_no_node_of_2_0_joins_a_control_plane_of_1_3)
     }
 }
 
-/* A waiting host of release 1.3 makes the cluster start at level 10. */
-TEST(test_a_control_plane_of_2_0_admits_hosts_of_1_3_but_no_control_node)
+TEST(test_a_waiting_host_of_1_3_is_not_admitted_to_a_new_cluster)
 {
     struct cluster cluster = {.as_owner = true};
     start(&cluster, "c1", &control_module, false);
     cluster.feature = HM_FEATURE_1_3;
-    start(&cluster, "older", &host_module, false);
+    size_t older = start(&cluster, "older", &host_module, false);
     run_for(&cluster, 3000);
     send_command(&cluster, 0, &HM_MSG(bootstrap_command, .now = true));
-    size_t control = start(&cluster, "c2", &control_module, false);
-    cluster.feature = HM_FEATURE_2_0;
-    size_t newer = start(&cluster, "newer", &host_module, false);
     run_for(&cluster, JOIN_MS);
-    assert_int_equal(hm_state_feature(cluster.nodes[0]->control.state), HM_FEATURE_1_3);
-    assert_int_equal(members(&cluster, 0), 3);
-    assert_int_equal(cluster.nodes[newer]->phase, HM_PHASE_MEMBER);
-    expect_refusal(&cluster, control, "node c2 still runs release 1.3");
+    assert_int_equal(hm_state_feature(cluster.nodes[0]->control.state), HM_FEATURE_LEVEL);
+    expect_refusal(&cluster, older, "has level 10 (release 1.3)");
     finish(&cluster);
 }
 
@@ -63,7 +57,7 @@ TEST(test_a_journal_of_1_3_is_refused)
         {"journal-0000000000000001"}};
     assert_int_equal(hm_data_format_check(node, files, 1, &error), HM_OK);
     assert_int_equal(hm_data_format_check(node, files, 2, &error), HM_WRONG_FEATURE);
-    assert_non_null(strstr(hm_buf_text(&error), "hivemind control restore --replace"));
+    assert_non_null(strstr(hm_buf_text(&error), "to release 2.0.0 first"));
     files[0].content = hm_bytes_of_text("format 11, written by hivemind 2.0.0\n");
     assert_int_equal(hm_data_format_check(node, files, 2, &error), HM_OK);
     finish(&cluster);

@@ -233,18 +233,3 @@ TEST(test_only_control_nodes_mark_and_a_mark_expires)
     assert_false(is_marked(&cluster, DNS, FIRST_HOST));
     finish(&cluster);
 }
-
-TEST(test_a_node_of_release_1_3_gets_no_marks)
-{
-    struct cluster cluster = {0};
-    start_cluster(&cluster, 7);
-    const struct hm_members *known = &cluster.nodes[leader_of(&cluster)]->view->members;
-    ((struct hm_member *)hm_members_find(known, &cluster.nodes[DNS]->id))->feature =
-        HM_FEATURE_2_0 - 1;
-    set_paused(&cluster, FIRST_HOST, true);
-    (void)await_avoidance(&cluster, FIRST_HOST);
-    run_for(&cluster, 2000);
-    assert_true(is_marked(&cluster, DNS + 1, FIRST_HOST));
-    assert_false(is_marked(&cluster, DNS, FIRST_HOST));
-    finish(&cluster);
-}

@@ -161,6 +161,29 @@ TEST(test_a_restore_does_not_outdate_its_node)
     free_state(state);
 }
 
+/* Release 2.0 can hold the level of release 1.3, so the level alone does not refuse that release.
+ */
+TEST(test_a_control_node_of_1_3_is_refused_at_its_own_level)
+{
+    struct hm_label control = {hm_name_of("control")};
+    struct hm_member members[] = {member_of(1, "c1"), member_of(2, "c2")};
+    HM_EACH(members, HM_COUNT(members), member) {
+        member->roles = &control;
+        member->roles_count = 1;
+        member->feature = HM_FEATURE_1_3;
+    }
+    members[0].feeds = HM_MEMBER_HOLDS_LEVEL;
+    struct hm_state *state = new_state();
+    const struct hm_message bootstrap = HM_MSG(request_bootstrap, .cluster = CLUSTER,
+                                               .history = id_of(99), .first_member = members[0]);
+    assert_int_equal(apply(state, 1, 0, &bootstrap).status, HM_OK);
+    assert_int_equal(hm_state_feature(state), HM_FEATURE_1_3);
+    struct hm_outcome refused = apply(state, 2, 0, &HM_MSG(request_join, .member = members[1]));
+    assert_int_equal(refused.status, HM_WRONG_FEATURE);
+    assert_non_null(strstr(refused.reason, "node c2 still runs release 1.3"));
+    free_state(state);
+}
+
 TEST(test_the_refusal_of_an_old_node_names_both_releases)
 {
     struct hm_state *state = founded();

@@ -99,11 +99,10 @@ enum hm_status hm_event_cursor_save(const char *path, const struct hm_event_curs
     const struct hm_file_owner owner = {geteuid(), getegid(), 0600};
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, qualified_path); /* hm_file_write requires a directory */
-    /* After a rollback, release 1.3 refuses a file without the key `down`. */
-    json_auto_t *state = json_pack(
-        "{s:I, s:I, s:I, s:{}, s:O*, s:O*, s:O*}", "index", (json_int_t)cursor->index, "epoch",
-        (json_int_t)cursor->epoch, "time_ms", (json_int_t)cursor->time_ms, "down", "failing",
-        alerts->failing, "problems", alerts->problems, "queue", alerts->queue);
+    json_auto_t *state =
+        json_pack("{s:I, s:I, s:I, s:O*, s:O*, s:O*}", "index", (json_int_t)cursor->index, "epoch",
+                  (json_int_t)cursor->epoch, "time_ms", (json_int_t)cursor->time_ms, "failing",
+                  alerts->failing, "problems", alerts->problems, "queue", alerts->queue);
     hm_json_append(state, JSON_COMPACT, &text);
     hm_put_u8(&text, '\n');
     hm_buf_printf(&qualified_path, "%s%s", strchr(path, '/') ? "" : "./", path);
