@@ -276,8 +276,8 @@ login_service_for_tests() {
 packages_of() { sed -n 's/^# packages: //p' "$@"; }
 
 # bench_scripts and fuzzer_corpora print one path for each benchmark and fuzzer, including those of modules.
-bench_scripts() { ls tests/bench/*.sh modules/*/tests/bench/*.sh 2>/dev/null || true; }
-fuzzer_corpora() { ls tests/fuzz/*.tar modules/{,dns/}*/tests/*.tar 2>/dev/null || true; }
+bench_scripts() { ls tests/bench/*.sh modules/*/*/tests/bench/*.sh 2>/dev/null || true; }
+fuzzer_corpora() { ls tests/fuzz/*.tar modules/*/*/tests/*.tar 2>/dev/null || true; }
 
 # configure DIR [MESON-ARGUMENT..]: runs `meson setup`, unless neither the arguments nor the installed
 # packages have changed since the last time. (Meson does not notice by itself when an optional library

@@ -11,7 +11,7 @@ import pytest
 ROOT = pathlib.Path(__file__).resolve().parent
 BUILD = pathlib.Path(os.environ.get("HIVEMIND_BUILD") or ROOT / "build").resolve()
 # Tests import the files of these folders by their plain names, as the scripts that tests/python.sh runs do.
-IMPORT_PATH = [str(folder) for pattern in ("tests/system", "tests/system/*", "modules/**/tests", "tests/bench")
+IMPORT_PATH = [str(folder) for pattern in ("tests/system", "tests/system/*", "modules/*/*/tests", "tests/bench")
                for folder in sorted(ROOT.glob(pattern)) if folder.is_dir()]
 NGINX_TEST_FOLDERS = ("tests/system/nginx/", "tests/system/model/")
 

@@ -62,24 +62,38 @@ root = include_directories('.', 'core/include')
 # Links that give the build results the same paths in every build directory. Each row is `link=target`, relative to the
 # build directory. The modules of modules/ are built in build/modules/ and need no row.
 layout = [
-  'bin/hivemind=core/cli/hivemind',
-  'bin/hivemind-lite=core/lite/hivemind-lite',
+  'bin/hivemind=core/programs/hivemind/hivemind',
+  'bin/hivemind-lite=core/programs/lite/hivemind-lite',
   'modules/dns.so=modules/dns/dns.so',
   'modules/dns.control.so=dns_processor/dns.control.so',
 ]
+# A program that is not installed looks for the modules, the manual and the nginx module two levels above its own folder.
+layout += ['core/modules=modules', 'core/docs=docs', 'core/nginx=nginx']
 # `hivemind dev` loads the module in nginx/ into the installed nginx, which cannot load instrumented code.
 if get_option('b_sanitize') == 'none'
   layout += ['nginx/ngx_hivemind.so=ngx_hivemind/ngx_hivemind.so', 'nginx/ngx_stream_hivemind.so=ngx_hivemind/ngx_stream_hivemind.so']
 endif
 
+# What the adapters and the modules need to build their shared objects.
+modules_dir = get_option('prefix') / 'lib/hivemind/modules'
+# A module's references bind to its own definitions, even if the program has a symbol of the same name.
+module_link = ['-Wl,-Bsymbolic']
+# A module uses only parts of the archives that it links. Only the entry points are exported, so that the linker drops unused functions.
+module_link += ['-Wl,--version-script=' + meson.current_source_dir() / 'modules/exports.map', '-Wl,--gc-sections']
+module_link += meson.get_compiler('c').get_supported_link_arguments('-Wl,--undefined-version')
+section_args = ['-ffunction-sections', '-fdata-sections']
+control_side_link = module_link + ['-Wl,--as-needed']
+threads = dependency('threads')
+embed_file = find_program('modules/embed.py')
+
 subdir('ngx_hivemind/nginx')
 
 # The layers, lowest first. Each layer may use only the layers before it in this list.
 subdir('core')
-subdir('modules')
 subdir('dns_processor')
-subdir('modules/dns')
 subdir('ngx_hivemind')
+subdir('modules')
+subdir('modules/dns')
 if get_option('b_sanitize') == 'none' and not get_option('fuzz')
   subdir('modules/static_binary')
 endif
@@ -87,9 +101,10 @@ subdir('systemd')
 subdir('docs')
 if get_option('tests') or get_option('fuzz')
   subdir('tests') # the test libraries, and the lists to which tests are added
-  foreach name : selected_modules
-    if import('fs').exists('modules' / name / 'tests/meson.build')
-      subdir('modules' / name / 'tests')
+  subdir('modules/sites/tests')
+  foreach name, folder : module_folders
+    if import('fs').exists('modules' / folder / 'tests/meson.build')
+      subdir('modules' / folder / 'tests')
     endif
   endforeach
   foreach name : dns_plugins.keys()

@@ -15,10 +15,15 @@ subdir('push')
 subdir('log')
 subdir('name_registry')
 subdir('state')
-subdir('output')
 subdir('node')
 subdir('io')
-subdir('local_system')
-subdir('cli')
-subdir('lite')
-subdir('libhivemind')
+
+# A module resolves the node's functions in the program that loads it, so it takes only the core's headers.
+module_deps = [base, wire, service, crypto, conf]
+module_headers = []
+foreach dep : module_deps
+  module_headers += dep.partial_dependency(compile_args: true, includes: true)
+endforeach
+jansson = dependency('jansson', version: '>=2.13')
+subdir('role_support')
+subdir('programs')

@@ -9,6 +9,7 @@ if get_option('b_sanitize') == 'thread'
     link_with: static_library('hm_rcu_annotations', 'answers/rcu_annotations.c', dependencies: urcu_qsbr,
       include_directories: root))
 endif
+subdir('protocol')
 ldns = dependency('ldns', version: '>=1.7.1')
 dns_deps = [dns_protocol, role_support, urcu_qsbr, threads, sodium, ldns, jansson]
 

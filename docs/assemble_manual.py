@@ -4,7 +4,7 @@
 
 Assembles the manual for `hivemind help` and MkDocs in the directory OUTPUT. The pages and images below docs/ are
 copied with their folder structure. MODULES is a comma-separated list of folders below modules/. The README.md of the
-folder NAME or dns/NAME becomes the page modules/NAME.md; a link to any other module becomes plain text.
+folder KIND/NAME becomes the page modules/NAME.md; a link to any other module becomes plain text.
 
 In the pages listed in REFERENCES, the text after the line MARKER is generated from the program HIVEMIND or from its
 source code, so that it describes the modules of this build. Without HIVEMIND, only the metrics are generated. The pages
@@ -155,7 +155,7 @@ def copy_pages(output, modules):
 
 
 def write_topic_index(output, modules):
-    """Writes the rows of topics.txt and a row for each module, separated by tabs, for core/cli/framework/help_topics.c."""
+    """Writes the rows of topics.txt and a row for each module, separated by tabs, for core/programs/hivemind/framework/help_topics.c."""
     lines = (DOCS / "topics.txt").read_text(encoding="utf-8").splitlines()
     rows = [line.split(" | ") for line in lines if line and not line.startswith("#")]
     absent = [row for row in rows if row[1].startswith("modules/") and pathlib.Path(row[1]).stem not in modules]
@@ -164,9 +164,15 @@ def write_topic_index(output, modules):
     (output / "topics.tsv").write_text("".join("\t".join(row) + "\n" for row in rows), encoding="utf-8")
 
 
+def find_readme(module):
+    """Returns the source of the page modules/MODULE.md. A module takes precedence over a DNS plugin with the same name."""
+    return min(ROOT.glob(f"modules/*/{module}/README.md"), key=lambda readme: readme in DNS_PLUGIN_READMES)
+
+
 def read_reference(output, name):
     """Returns a reference page of the assembled manual, with links that are valid below docs/."""
-    return re.sub(r"\(\.\./modules/(\w+)\.md", r"(../../modules/\1/README.md", (output / name).read_text(encoding="utf-8"))
+    return re.sub(r"\(\.\./modules/(\w+)\.md", lambda link: f"(../../{find_readme(link[1]).relative_to(ROOT)}",
+                  (output / name).read_text(encoding="utf-8"))
 
 
 def main():

@@ -18,10 +18,14 @@ if get_option('prefix') == '/usr' and import('fs').exists('/etc/debian_version')
   zsh_place = 'zsh/vendor-completions'
 endif
 install_data('completion/_hivemind', install_dir: get_option('datadir') / zsh_place)
+documented_modules = loadable_dns_plugins
+foreach name, folder : module_folders
+  documented_modules += folder
+endforeach
 # The pages that `hivemind help` prints. A program that is not installed reads them from the build directory.
 # A build for fuzzing does not run the program, so its reference pages stay incomplete.
 manual = custom_target('help', output: 'help', depfile: 'help.d',
-  command: [find_program('assemble_manual.py'), '@OUTPUT@', '@DEPFILE@', ','.join(selected_modules + loadable_dns_plugins),
+  command: [find_program('assemble_manual.py'), '@OUTPUT@', '@DEPFILE@', ','.join(documented_modules),
     get_option('fuzz') ? [] : hivemind],
   depends: [modules_so, dns_so, nginx_module ? ngx_hivemind : []],
   env: {'HIVEMIND_MODULES': meson.project_build_root() / 'modules', 'ASAN_OPTIONS': 'detect_leaks=0'},

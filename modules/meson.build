@@ -1,5 +1,5 @@
-# The modules of this tree, each with the modules that it requires. A module is the folder modules/NAME, and this
-# line is its only mention outside of the folder. List a module after those that it requires.
+# The modules of this tree, each with the modules that it requires. A module is the folder modules/KIND/NAME (see
+# README.md), and this line is its only mention outside of the folder. List a module after those that it requires.
 available_modules = {
   'auth': [],
   'control': [],
@@ -18,6 +18,7 @@ available_modules = {
   'store': [],
   'vip': [],
 }
+module_kinds = ['roles', 'extensions', 'middleware', 'commands'] # dns/ has its own list
 essential_modules = ['auth', 'control', 'host', 'log', 'nginx']
 required_modules = essential_modules + ['setup', 'doctor', 'dns_admin'] # built regardless of -Dmodules
 
@@ -29,6 +30,7 @@ foreach name : requested_modules
   endif
 endforeach
 selected_modules = []
+module_folders = {} # for each selected module, its folder below modules/
 foreach name, requirements : available_modules
   if name in required_modules or name in requested_modules
     foreach requirement : requirements
@@ -36,29 +38,23 @@ foreach name, requirements : available_modules
         error('-Dmodules: module "@0@" requires module "@1@"; add "@1@" or remove "@0@"'.format(name, requirement))
       endif
     endforeach
+    foreach kind : module_kinds
+      if import('fs').exists(kind / name / 'meson.build')
+        module_folders += {name: kind / name}
+      endif
+    endforeach
+    if name not in module_folders
+      error('module "@0@" has no file modules/KIND/@0@/meson.build; the kinds are: @1@'.format(name, ', '.join(module_kinds)))
+    endif
     selected_modules += name
   endif
 endforeach
 
-# A module resolves the node's functions in the program that loads it, so it takes only the core's headers.
-modules_dir = get_option('prefix') / 'lib/hivemind/modules'
-module_deps = [base, wire, service, crypto, conf]
-module_headers = []
-foreach dep : module_deps
-  module_headers += dep.partial_dependency(compile_args: true, includes: true)
-endforeach
-# A module's references bind to its own definitions, even if the program has a symbol of the same name.
-module_link = ['-Wl,-Bsymbolic']
-# A module uses only parts of the archives that it links. Only the entry points are exported, so that the linker drops unused functions.
-module_link += ['-Wl,--version-script=' + meson.current_source_dir() / 'exports.map', '-Wl,--gc-sections']
-module_link += meson.get_compiler('c').get_supported_link_arguments('-Wl,--undefined-version')
-section_args = ['-ffunction-sections', '-fdata-sections']
-control_side_link = module_link + ['-Wl,--as-needed']
-threads = dependency('threads')
-embed_file = find_program('embed.py')
-subdir('lib')
+# The libraries of the modules. Each shared object links its own copy of the objects that it needs.
+subdir('commands/lib')
+subdir('sites')
 
-# modules/NAME/meson.build sets the dictionary `module`:
+# modules/KIND/NAME/meson.build sets the dictionary `module`:
 #
 #   sources           its source files, from files()
 #   dependencies      external libraries (optional)
@@ -80,7 +76,7 @@ modules_static_link_args = []
 module_list = ['MODULE(dns)'] # linked in modules/dns/
 foreach module_name : selected_modules
   module = {}
-  subdir(module_name)
+  subdir(module_folders[module_name])
   external_deps = module.get('dependencies', [])
   export_args = []
   foreach export : (module.get('runs_in_node', true) ? ['module'] : []) + module.get('exports', [])
@@ -93,8 +89,8 @@ foreach module_name : selected_modules
   modules_so += shared_module(module_name, name_prefix: '', link_whole: archive, link_args: module_link + export_args,
     dependencies: external_deps, install: true, install_dir: modules_dir)
   if 'control_hooks' in module.get('exports', [])
-    modules_so += shared_module(module_name + '.control', module_name / module.get('control_side', 'control_side.c'),
-      name_prefix: '', link_with: archive,
+    modules_so += shared_module(module_name + '.control',
+      module_folders[module_name] / module.get('control_side', 'control_side.c'), name_prefix: '', link_with: archive,
       link_args: control_side_link + ['-Wl,--defsym=hm_control_hooks=hm_@0@_control_hooks'.format(module_name)],
       dependencies: module_headers + external_deps, install: true, install_dir: modules_dir)
   endif

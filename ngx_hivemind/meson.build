@@ -1,4 +1,5 @@
 # The code that does not use nginx's API. It is compiled with the project's warnings.
+subdir('config_reader')
 subdir('routing')
 subdir('https')
 subdir('node')

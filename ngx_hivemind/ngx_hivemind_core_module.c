@@ -6,7 +6,7 @@
  * `nginx -t` fails, and a reload keeps the old cycle. Other errors are logged, and nginx runs
  * without the affected feature. */
 #include "core/io/os/process.h"
-#include "modules/lib/nginx_config/node_user.h"
+#include "ngx_hivemind/config_reader/node_user.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_hivemind_build.h"
 #include "ngx_hivemind/ngx_hivemind_local_items.h"

@@ -1,9 +1,9 @@
 #include "ngx_hivemind/ngx_hivemind_local_items.h"
 
 #include "core/base/utf8.h"
-#include "modules/lib/nginx_config/config_tree.h"
-#include "modules/lib/nginx_config/hiding_servers.h"
-#include "modules/lib/nginx_protocol/local_config.h"
+#include "ngx_hivemind/config_reader/config_tree.h"
+#include "ngx_hivemind/config_reader/hiding_servers.h"
+#include "ngx_hivemind/protocol/local_config.h"
 
 #include <inttypes.h>
 

@@ -3,7 +3,7 @@
 #include "core/base/memory.h"
 #include "core/base/socket_address.h"
 #include "core/io/os/interface_addresses.h"
-#include "modules/lib/nginx_config/config_tree.h"
+#include "ngx_hivemind/config_reader/config_tree.h"
 
 #include <hivemind/sites.h>
 

@@ -1,6 +1,5 @@
 #include "ngx_hivemind/ngx_http_hivemind_login.h"
 
-#include "modules/lib/nginx_protocol/local_config.h"
 #include "ngx_hivemind/ngx_http_hivemind_cache.h"
 #include "ngx_hivemind/ngx_http_hivemind_certificates.h"
 #include "ngx_hivemind/ngx_http_hivemind_identity.h"
@@ -8,6 +7,7 @@
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 #include "ngx_hivemind/ngx_http_hivemind_site_options.h"
+#include "ngx_hivemind/protocol/local_config.h"
 
 /* nginx's default limit for a request line is 8k, and the identity provider adds parameters. */
 #define TARGET_BYTES_MAX 6144u

@@ -1,9 +1,9 @@
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 
-#include "modules/lib/nginx_protocol/local_config.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_certificates.h"
 #include "ngx_hivemind/ngx_http_hivemind_location.h"
+#include "ngx_hivemind/protocol/local_config.h"
 
 static const ngx_str_t sites_name = ngx_string("hivemind.sites");
 

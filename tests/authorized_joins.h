@@ -2,7 +2,7 @@
 #pragma once
 
 #include "core/log/replica.h"
-#include "core/state/authorization_rules.h"
+#include "core/state/authorization/authorization_rules.h"
 #include "core/state/state_internal.h"
 
 static const struct hm_authorization_record_path all_lites_path = {"all-lites"};

@@ -16,7 +16,7 @@
 drop_capabilities = find_program('drop_capabilities.sh') # wraps C and shell tests; system/isolation.py applies it to Python tests
 exe_wrapper = files('exe_wrapper.sh')
 
-# The lists to which the folders of tests/ and modules/NAME/tests/ add their tests.
+# The lists to which the folders of tests/ and modules/KIND/NAME/tests/ add their tests.
 #
 # Rows [name, sources, dependencies]; the program is build/tests/unit/test_NAME.
 unit_tests = []

@@ -4,7 +4,7 @@
 # HIVEMIND_BUILD names the build directory (default: build).
 root=$(cd "$(dirname "$0")/.." && pwd)
 PYTHONPATH=$root/tests/system
-for folder in "$root"/tests/system/*/ "$root"/modules/*/tests "$root"/modules/dns/*/tests "$root"/tests/bench; do
+for folder in "$root"/tests/system/*/ "$root"/modules/*/*/tests "$root"/tests/bench; do
     PYTHONPATH=$PYTHONPATH:$folder
 done
 export PYTHONPATH HIVEMIND_BUILD="${HIVEMIND_BUILD:-$root/build}"

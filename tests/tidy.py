@@ -25,16 +25,25 @@ SUBSYSTEM_BASE = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
 CATALOG = "core/node/catalog"
 # The parts of core/io that a module may include: header-only functions, hm_disk_run_ops, and the machine's addresses.
 IO = ["core/io/os/library_loader.h", "core/io/disk/disk.h", "core/io/os/interface_addresses.h", "core/io/os/address_cache.h"]
-DNS_BELOW = FOUNDATION + [ABI, "core/conf", "core/private_api", "modules/lib/common", "modules/lib/dns_protocol"] + IO
+DNS_BELOW = FOUNDATION + [ABI, "core/conf", "core/private_api", "core/role_support", "dns_processor/protocol"] + IO
 DNS = ["dns_processor/" + f for f in ("wire", "records", "dnssec", "answers", "server", "settings", "role", "commands")]
 DNS_ADAPTER = "dns_processor/adapter"  # in the layer of role/, whose state it shares
 DNS_PLUGIN_ROWS = ["dns_processor/plugins.h", "dns_processor/plugin_rows.def"]
-BELOW_CLI = CORE + [ABI, "core/private_api", "core/output", "core/conf", "core/io", "core/local_system"]
-# The commands that administer a machine may include the private headers of the program.
-ADMIN = BELOW_CLI + ["core/cli", "modules/lib"]
-RESTORE = ["modules/control/backup_restore/backup_reader.h", "modules/control/backup_restore/control_restore.h"]
-NGINX_BELOW = CORE + [ABI, "core/conf", "core/io", "core/private_api", "modules/lib/common", "modules/lib/nginx_config",
-                      "modules/lib/nginx_protocol"]
+PROGRAMS = "core/programs"
+CLI = PROGRAMS + "/hivemind"
+OUTPUT = CLI + "/output"
+MODULE_LOADER = CLI + "/framework/plugin_loading/module_loader.h"
+BELOW_CLI = CORE + [ABI, "core/private_api", "core/conf", "core/io", OUTPUT, CLI + "/local_system"]
+# The commands that administer a machine may include the private headers of the program, and the adapters' protocols.
+ADMIN = BELOW_CLI + [CLI, "dns_processor/protocol", "ngx_hivemind/protocol", "ngx_hivemind/config_reader", "modules/commands/lib"]
+ADAPTERS = ("dns_processor/", "ngx_hivemind/")
+# The only file of modules/ that an adapter may include. The build generates it.
+DNS_PLUGIN_LIST = "modules/dns/enabled_plugins.def"
+# A regular expression for the folder of a module or a DNS plugin, modules/KIND/NAME. The libraries do not match.
+MODULE_FOLDER = r"modules/(?!sites/|commands/lib\b)\w+/\w+"
+RESTORE = ["modules/roles/control/backup_restore/backup_reader.h", "modules/roles/control/backup_restore/control_restore.h"]
+NGINX_BELOW = CORE + [ABI, "core/conf", "core/io", "core/private_api", "core/role_support", "ngx_hivemind/config_reader",
+                      "ngx_hivemind/protocol"]
 NGINX = ["ngx_hivemind/" + f for f in ("routing", "https", "node")]
 LAYERS = {
     "core/base": [],
@@ -48,10 +57,11 @@ LAYERS = {
     "core/log/journal": WIRE + ["core/effects"],
     "core/log": LOG,
     "core/name_registry": WIRE + ["core/log"],
-    "core/state": BELOW_STATE,
-    "core/output": FOUNDATION + ["core/state", "core/conf", ABI],
+    "core/state/view": BELOW_STATE,
+    "core/state": BELOW_STATE,  # its other subfolders form one layer, because one log entry can affect all of them
     "core/conf": ["core/base"],
     "core/private_api": FOUNDATION + [ABI],
+    "core/role_support": FOUNDATION + [ABI],
     ABI: [],  # the public headers include no private header
     CATALOG: STATE,
     "core/node/runtime": BELOW_NODE + ["core/node/node.h"],
@@ -68,36 +78,38 @@ LAYERS = {
     "core/io/transport": FOUNDATION + [ABI, "core/effects", "core/io/os"],
     "core/io/control_socket": WIRE + [ABI, "core/service", "core/io/os"],
     "core/io/daemon": CORE + [ABI, "core/conf", "core/io"],
-    "core/libhivemind": LOG + [ABI, "core/crypto", "core/name_registry", "core/io"],
-    "core/local_system": FOUNDATION + ["core/io"],
-    "core/cli/framework": BELOW_CLI,
-    "core/cli/problems": BELOW_CLI + ["core/cli/framework"],
-    "core/cli": BELOW_CLI,
-    "core/lite": FOUNDATION + ["core/io"],
-    "modules": FOUNDATION + [ABI, "core/private_api", "core/name_registry", "core/conf", IO[0]],
+    OUTPUT: FOUNDATION + ["core/state", "core/conf", ABI],
+    CLI + "/local_system": FOUNDATION + ["core/io"],
+    CLI + "/probes": FOUNDATION + [ABI, "core/io"],
+    CLI + "/framework": BELOW_CLI,
+    CLI + "/problems": BELOW_CLI + [CLI + "/framework"],
+    CLI: BELOW_CLI,
+    PROGRAMS + "/lite": FOUNDATION + ["core/io"],
+    PROGRAMS + "/libhivemind": LOG + [ABI, "core/crypto", "core/name_registry", "core/io"],
+    "dns_processor/protocol": FOUNDATION + [ABI],
     "dns_processor": DNS_BELOW,
-    "modules/store": [ABI],
-    "modules/names": [ABI, "core/name_registry", "core/output", "core/cli", "modules/modules.h"],
-    "modules/http": FOUNDATION + [ABI, "core/conf", "core/output",
-                     "core/cli/framework/plugin_loading/module_loader.h", "core/cli/problems", "modules/lib/dns_protocol/messages.h",
-                     "core/private_api/host_services.h", "modules/host/container_check.h", "modules/lib/sites"] + IO,
+    "ngx_hivemind/protocol": FOUNDATION + [ABI],
+    "ngx_hivemind/config_reader": [ABI, "core/base", "core/io"],
     **{layer: NGINX_BELOW + NGINX[:i] for i, layer in enumerate(NGINX)},
     "ngx_hivemind": NGINX_BELOW,
-    "modules/setup": ADMIN + RESTORE,
-    **{"modules/" + name: ADMIN for name in ("doctor", "dns_admin", "nginx")},
-    "modules/lib": FOUNDATION + [ABI],
-    "modules/lib/common": FOUNDATION + [ABI, "core/io"],
-    "modules/lib/nginx_config": [ABI, "core/base", "core/io"],
-    "modules/lib/sites": FOUNDATION + [ABI, "core/conf", "core/output"],
-    "modules/control": ADMIN + ["modules/modules.h"],
-    **{"modules/lib/" + name: ADMIN for name in ("admin", "diagnosis", "installed_software", "provisioning")},
-    "modules/host/health_checks/run_checks.c": ADMIN + ["modules/host/health_checks/check_run.h"],
-    "modules/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "core/service/site_declaration.h", "modules/lib/nginx_protocol/local_config.h"],
-    "modules/consul": FOUNDATION + [ABI, "core/conf", "core/output", "core/state", "modules/http"] + IO,
-    "modules/host": FOUNDATION + [ABI, "core/private_api", "core/conf", IO[0], "modules/modules.h", "core/cli/framework/plugin_loading/module_loader.h",
-                     "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],
-    "modules/containers": FOUNDATION + [ABI, "core/cli", "core/io", "core/local_system", "modules/host"],
-    "modules/static_binary": [ABI, "core/cli", "modules"],
+    "modules": FOUNDATION + [ABI, "core/private_api", "core/name_registry", "core/conf", IO[0]],
+    "modules/sites/files": FOUNDATION + [ABI, "core/conf", OUTPUT],
+    "modules/sites": BELOW_CLI + [CLI, "ngx_hivemind/protocol"],
+    "modules/roles/control": BELOW_CLI + [CLI, "modules/modules.h", "modules/sites"],
+    "modules/roles/host": FOUNDATION + [ABI, "core/private_api", "core/conf", IO[0], "modules/modules.h", MODULE_LOADER,
+                                        "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],
+    "modules/roles/host/health_checks/run_checks.c": BELOW_CLI + [CLI, "modules/roles/host/health_checks/check_run.h"],
+    "modules/roles/http": FOUNDATION + IO + [ABI, "core/conf", "core/private_api/host_services.h", OUTPUT, MODULE_LOADER, CLI + "/problems",
+                                             "dns_processor/protocol/messages.h", "modules/roles/host/container_check.h", "modules/sites/files"],
+    "modules/roles/names": [ABI, "core/name_registry", CLI, "modules/modules.h"],
+    "modules/roles/store": [ABI],
+    "modules/extensions/consul": FOUNDATION + IO + [ABI, "core/conf", "core/state", OUTPUT, "modules/roles/http"],
+    "modules/extensions/containers": FOUNDATION + [ABI, "core/io", CLI, "modules/roles/host"],
+    **{"modules/commands/" + name: ADMIN for name in ("lib", "doctor", "dns_admin", "nginx")},
+    "modules/commands/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "core/service/site_declaration.h",
+                                              "ngx_hivemind/protocol/local_config.h"],
+    "modules/commands/setup": ADMIN + RESTORE,
+    "modules/static_binary": [ABI, CLI, "modules"],
     "docs/examples": [],  # only public headers, as in third-party code: <hivemind/module.h>, <hivemind/log.h>
     "tests": ["core", "modules", "dns_processor", "ngx_hivemind"],
 } | {layer: DNS_BELOW + DNS_PLUGIN_ROWS + DNS[:i] for i, layer in enumerate(DNS)}
@@ -105,7 +117,7 @@ LAYERS[DNS_ADAPTER] = LAYERS["dns_processor/role"] + ["dns_processor/role"]
 LAYERS["dns_processor/role"] += [DNS_ADAPTER]
 
 # Release 1.0.0 had 39,678 lines in dns_processor/. An optional feature belongs in modules/dns/.
-DNS_SERVER_LINES_MAX = 39678 - 11000
+DNS_SERVER_LINES_MAX = 39678 - 10700
 ADAPTER_README_LINES_MAX = 60
 
 # In these folders, a file calls only the layers that it may include, regardless of which header declares the function.
@@ -117,7 +129,7 @@ ENGINE_FOLDERS = ["core/gossip", "core/push"]
 ENGINE_COMMON = ["core/gossip/rings.h"]
 
 # Banned calls: (name of the group, checked folders, exempt files, functions).
-PURE = CORE + ["core/name_registry", "core/output"]
+PURE = CORE + ["core/name_registry", OUTPUT]
 BANNED = [
     ("clock", PURE, [], "time clock clock_gettime gettimeofday timespec_get nanosleep sleep usleep"),
     ("network", PURE, [], "socket bind listen accept accept4 connect send sendto sendmsg sendmmsg"
@@ -168,8 +180,8 @@ PROTOCOL_NAME = re.compile(r"^(?:## (?:\d+ )?`|\| )(\w+)", re.M)
 # The security texts, which are not rewritten yet. Delete each entry when its text is rewritten.
 DIALECT_EXEMPT = [
     "docs/security",
-    "core/cli/commands/authorization/join_token.c", "core/cli/commands/authorization/authorization_commands.c", "core/node/control/key_commands.c",
-    "core/state/authorization_rules.c", "core/state/revoke_rules.c",
+    "core/programs/hivemind/commands/authorization/join_token.c", "core/programs/hivemind/commands/authorization/authorization_commands.c", "core/node/control/key_commands.c",
+    "core/state/authorization/authorization_rules.c", "core/state/authorization/revoke_rules.c",
 ]
 
 # Words that identifiers and string literals of core/ must not contain, in the singular or the plural: the roles except
@@ -189,10 +201,10 @@ PLUGIN_WORD_EXCEPTIONS = {
     ("core/node core/node/queries", "nginx"): "the node in nginx holds the catalog without a quorum, and is installed by a package, not as a role",
     ("core/node/member*", "nginx"): "the advice after a refused join depends on which of the machine's two keys was refused",
     ("core/node/runtime", "store"): "a node orders its writes to the store even if it does not load the module",
-    ("core/output", "nginx"): "a failed machine and its node NAME-nginx are reported as one failure",
-    ("core/cli*", "nginx"): "commands distinguish a machine's two nodes, and `announce` explains virtual hosts",
+    ("core/programs/hivemind/output", "nginx"): "a failed machine and its node NAME-nginx are reported as one failure",
+    ("core/programs/hivemind*", "nginx"): "commands distinguish a machine's two nodes, and `announce` explains virtual hosts",
     ("core/io/control_socket core/io/disk", "nginx"): "the node in nginx is recognized by the name of its process",
-    ("core/state", "nginx"): "an authorization record has a second key for the machine's nginx, whose name ends in -nginx",
+    ("core/state*", "nginx"): "an authorization record has a second key for the machine's nginx, whose name ends in -nginx",
     ("core/include/hivemind", "vip"): "the interface label of floating addresses, which operators see in `ip address`",
     ("core/wire core/crypto", "nginx"): "the messages and the offline token carry that second key",
     ("core/service", "nginx"): "the errors about name lists and splits explain their effect on nginx",
@@ -272,8 +284,8 @@ def is_under(path, folder):
 
 
 def is_test(path):
-    """Returns True for the files of tests/, modules/NAME/tests/ and modules/dns/NAME/tests/."""
-    return bool(re.match(r"(modules/(dns/)?\w+/)?tests/", path))
+    """Returns True for the files of tests/, and of the folders tests/ below modules/."""
+    return bool(re.match(r"(modules/(\w+/)+)?tests/", path))
 
 
 def layer_of(path):
@@ -304,10 +316,11 @@ def layers(tree):
 
 
 def rank_of(path, modules):
-    """Returns the position of a product file in the order: core, libraries, modules as listed, adapters, DNS plugins."""
-    order = ["core", "modules/lib", "modules/modules.h", *(f"modules/{name}" for name in modules),
-             "dns_processor", "modules/dns", "ngx_hivemind"]
-    return next((rank for rank, folder in enumerate(order) if is_under(path, folder)), len(order))
+    """Returns the position of a product file in the order: core, its programs, adapters, the libraries of the modules,
+    modules as listed, DNS plugins, the static program."""
+    order = [f"(?!{PROGRAMS}/)core", PROGRAMS, "dns_processor", "ngx_hivemind", "modules/sites", "modules/commands/lib", r"modules/modules\.h",
+             *(rf"modules/(?!dns/)\w+/{name}" for name in modules), "modules/dns"]
+    return next((rank for rank, folder in enumerate(order) if re.match(folder + "(/|$)", path)), len(order))
 
 
 def upward_includes(tree):
@@ -317,19 +330,37 @@ def upward_includes(tree):
         if is_test(path) or layer_of(path) is None:
             continue
         for include in tree.includes[path]:
-            if include not in tree.text or not may_include(path, include):
-                continue
-            is_module = is_under(include, "modules") and not is_under(include, "modules/lib")
-            if is_module and path.startswith(("dns_processor/", "ngx_hivemind/")):
-                yield f"{path}: an adapter may not include {include}; move the shared code to modules/lib"
-            elif rank_of(include, modules) > rank_of(path, modules):
-                yield f"{path}: {include} is in a higher layer; move the shared code to modules/lib"
+            if include in tree.text and may_include(path, include) and rank_of(include, modules) > rank_of(path, modules):
+                yield f"{path}: {include} is in a higher layer; move the shared code to a lower layer"
+
+
+def adapters(tree):
+    """Unlike the rule for layers, this rule also covers tables (*.def), generated headers and the adapters' build files."""
+    builds = read_build_files(tree)
+    libraries = {name for folder, text in builds.items() if is_under(folder, PROGRAMS)
+                 for name in re.findall(r"^ *(\w+) = (?:\w+_library|declare_dependency)\(", text, re.M)}
+    for path, text in tree.text.items():
+        if not path.startswith(ADAPTERS):
+            continue
+        if path.endswith((".c", ".h", ".def")):
+            for include in INCLUDE.findall(text):
+                if include.startswith(("modules/", PROGRAMS + "/")) and include != DNS_PLUGIN_LIST:
+                    yield f"{path}: an adapter may not include {include}; move the shared code to the adapter or the core"
+        elif path.endswith("/meson.build"):
+            variables = re.findall(r"\b\w+\b(?!:)", re.sub(r"'[^'\n]*'", "", builds[os.path.dirname(path)]))
+            for name in sorted(libraries.intersection(variables)):
+                yield f"{path}: an adapter may not link {name}, which belongs to {PROGRAMS}"
+
+
+def read_build_files(tree):
+    """Returns {folder: the text of its meson.build without comments} for the product."""
+    return {os.path.dirname(path): re.sub(r"^ *#.*| # .*", "", text, flags=re.M) for path, text in tree.text.items()
+            if os.path.basename(path) == "meson.build" and not is_test(path)}
 
 
 def build_files(tree):
     """Tests are exempt, because they compile product files again with planted bugs or with stubs."""
-    builds = {os.path.dirname(path): re.sub(r"^ *#.*| # .*", "", text, flags=re.M) for path, text in tree.text.items()
-              if os.path.basename(path) == "meson.build" and not is_test(path)}
+    builds = read_build_files(tree)
     file_lists = {name: folder for folder, text in builds.items()
                   for name in re.findall(r"^(\w+) \+?= .*\bfiles\([^)]*\.c'", text, re.M)}
     for folder, text in builds.items():
@@ -341,14 +372,14 @@ def build_files(tree):
         for name, owner in file_lists.items():
             if not is_under(owner, folder) and re.search(rf"\b{name}\b", text):
                 yield f"{path}: {name} lists files of {owner}; link a library of that folder"
-        if re.fullmatch(r"modules/(?!(lib|dns|static_binary)$)\w+", folder):
+        if re.fullmatch(MODULE_FOLDER, folder) and not is_under(folder, "modules/dns"):
             if "library(" in text or not re.search(r"^module = ", text, re.M):
-                yield f"{path}: a library belongs in modules/lib"
+                yield f"{path}: a module only sets its dictionary; a library belongs in a lower layer"
 
 
 def admin_hooks(tree):
     """The doctor and the setup call only their own checks and steps by name. Other modules export hm_admin."""
-    runners = ("modules/doctor/", "modules/setup/", "modules/lib/diagnosis/", "modules/lib/provisioning/")
+    runners = ("modules/commands/doctor/", "modules/commands/setup/", "modules/commands/lib/diagnosis/", "modules/commands/lib/installer/")
     names = set(re.findall(r"\w+", " ".join(tree.code[path] for path in tree.c if path.startswith(runners))))
     for path in tree.c:
         if not path.startswith(runners) and not is_test(path):
@@ -508,7 +539,7 @@ def unregistered(tree):
     lists = "".join(text for path, text in tree.text.items()
                     if is_test(path) and path.endswith("meson.build"))
     for path in tree.text:
-        name = re.match(r"(?:modules/(?:dns/)?\w+/)?tests/(?:.*/)?test_(\w+)\.c$", path)
+        name = is_test(path) and re.fullmatch(r"test_(\w+)\.c", os.path.basename(path))
         if name and f"'{name[1]}'" not in lists and f"test_{name[1]}.c" not in lists:
             yield f"{path}: no meson.build names it"
 
@@ -629,7 +660,7 @@ def phrase_searches(tree):
 
 def module_readmes(tree):
     for path, text in tree.text.items():
-        if re.fullmatch(r"modules/(dns/)?\w+/meson\.build", path) and re.search(r"^(module|plugin) = ", text, re.M):
+        if re.fullmatch(MODULE_FOLDER + r"/meson\.build", path) and re.search(r"^(module|plugin) = ", text, re.M):
             readme = path.replace("meson.build", "README.md")
             prose = re.sub(r"^```.*?^```", "", tree.text.get(readme, ""), flags=re.M | re.S)
             if re.findall(r"^## (.*)", prose, re.M) != README_HEADINGS:
@@ -788,8 +819,9 @@ def shell(tree):
 
 RULES = [
     ("layers", "#include points only down", layers),
-    ("upward", "no module or adapter includes a higher layer", upward_includes),
-    ("build-files", "a build file compiles its own folder; libraries are in modules/lib", build_files),
+    ("upward", "no row of the layer table permits an upward include", upward_includes),
+    ("adapters", "the adapters use no module and no program", adapters),
+    ("build-files", "a build file compiles its own folder; a module defines no library", build_files),
     ("admin-hooks", "modules register their doctor checks and setup steps", admin_hooks),
     ("nginx-layout", "only the top level of ngx_hivemind uses nginx's API", nginx_layout),
     ("engines", "engines do not include each other", engines),

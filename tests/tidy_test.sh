@@ -52,26 +52,31 @@ END
     printf '/* A comment may name vip. */\nchar *restore_dns_names = "cannot store it";\n' >"$tree/core/base/words.h"
     mkdir -p "$tree/core/state"
     printf 'int nginx_key;\n' >"$tree/core/state/exception.h"
-    mkdir -p "$tree/modules/good/tests"
-    printf 'module = {}\n' >"$tree/modules/good/meson.build"
-    printf '## %s\n' Description Configuration Commands Metrics Examples >"$tree/modules/good/README.md"
-    printf '#include "core/node/member/member.h"\n' >"$tree/modules/good/tests/fixture.h"
+    mkdir -p "$tree/modules/roles/good/tests"
+    printf 'module = {}\n' >"$tree/modules/roles/good/meson.build"
+    printf '## %s\n' Description Configuration Commands Metrics Examples >"$tree/modules/roles/good/README.md"
+    printf '#include "core/node/member/member.h"\n' >"$tree/modules/roles/good/tests/fixture.h"
     mkdir -p "$tree"/modules/dns/{low,high}/tests "$tree/modules/dns/unlisted" "$tree/dns_processor/adapter"
     printf "dns_plugins = {\n  'low': [],\n  'high': ['low'],\n}\n" >"$tree/modules/dns/meson.build"
     touch "$tree"/modules/dns/{low,high}/tests/meson.build "$tree/modules/dns/low/low.h"
     printf '#include "modules/dns/low/low.h"\n' >"$tree/modules/dns/high/high.h"
-    mkdir -p "$tree"/modules/doctor "$tree"/ngx_hivemind
+    mkdir -p "$tree"/modules/commands/doctor "$tree"/ngx_hivemind
     printf "  '%s': [],\n" good doctor >"$tree/modules/meson.build"
     printf "base_sources = files('low.c')\n" >"$tree/core/base/meson.build"
-    printf 'hm_doctor_run check_good;\n' >"$tree/modules/doctor/doctor.h"
+    printf 'hm_doctor_run check_good;\n' >"$tree/modules/commands/doctor/doctor.h"
     printf '#include <ngx_core.h>\n' >"$tree/ngx_hivemind/ngx_hivemind.h"
+    mkdir -p "$tree"/core/programs/hivemind "$tree"/modules/roles/control
+    touch "$tree/core/programs/hivemind/program.h" "$tree/modules/roles/control/commands.h"
+    printf 'output = declare_dependency()\n' >"$tree/core/programs/hivemind/meson.build"
+    printf "custom_target('output', output: 'build.h')\n" >"$tree/ngx_hivemind/meson.build"
+    printf '#include "modules/dns/enabled_plugins.def"\n' >"$tree/dns_processor/rows.def"
     printf '# The adapter\n' >"$tree/ngx_hivemind/README.md"
     printf '#!/bin/sh\nwhile ! true; do sleep 0.05; done\n' >"$tree/tests/wait.sh"
 }
 
 broken() { "$here/tidy.sh" "$tree" | awk '$1 == "FAIL" {printf "%s ", $2}' || true; }
 
-# planted RULE FILE TEXT: appends TEXT to FILE, and checks that only RULE fails.
+# planted RULES FILE TEXT: appends TEXT to FILE, and checks that exactly RULES fail.
 planted() {
     clean
     mkdir -p "$(dirname "$tree/$2")"
@@ -99,15 +104,27 @@ planted layers core/log/raft/up.c '#include "core/gossip/swim.h"\n'
 planted layers core/conf/up.c '#include "core/wire/high.h"\n'
 planted layers core/wire/beside.c '#include "high.h"\n'
 planted layers core/unknown/file.c 'int x;\n'
-planted layers modules/good/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
-planted layers modules/lib/new/up.c '#include "modules/doctor/doctor.h"\n'
-planted layers modules/nginx/beside.c '#include "modules/doctor/doctor.h"\n'
+planted layers modules/roles/good/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
+planted layers modules/commands/lib/new/up.c '#include "modules/commands/doctor/doctor.h"\n'
+planted layers modules/commands/nginx/beside.c '#include "modules/commands/doctor/doctor.h"\n'
 planted layers ngx_hivemind/routing/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
-planted upward modules/good/up.c '#include "modules/doctor/doctor.h"\n'
+planted layers core/state/view/up.c '#include "core/state/exception.h"\n'
+planted layers core/node/up.c '#include "core/programs/hivemind/program.h"\n'
+planted layers core/role_support/up.c '#include "core/programs/hivemind/program.h"\n'
+planted layers core/programs/hivemind/output/up.c '#include "core/programs/hivemind/program.h"\n'
+planted layers core/programs/lite/beside.c '#include "core/programs/hivemind/program.h"\n'
+planted layers dns_processor/protocol/up.c '#include "dns_processor/records/ldns_records.h"\n'
+planted layers ngx_hivemind/protocol/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
+planted layers modules/sites/up.c '#include "modules/roles/control/commands.h"\n'
+planted adapters dns_processor/rows.def '#include "modules/dns/low/low.h"\n'
+planted adapters dns_processor/server/generated.c '#include "modules/module_list.h"\n'
+planted adapters dns_processor/rows.def '#include "core/programs/hivemind/program.h"\n'
+planted adapters ngx_hivemind/meson.build "shared_module('ngx', dependencies: [output])\n"
+planted upward modules/roles/good/up.c '#include "modules/commands/doctor/doctor.h"\n'
 planted build-files core/wire/meson.build "files('../base/low.c')\n"
 planted build-files core/wire/meson.build "static_library('wire', base_sources)\n"
-planted build-files modules/good/meson.build "static_library('shared', 'shared.c')\n"
-planted admin-hooks modules/good/checks.h 'void check_good(struct hm_doctor *doctor);\n'
+planted build-files modules/roles/good/meson.build "static_library('shared', 'shared.c')\n"
+planted admin-hooks modules/roles/good/checks.h 'void check_good(struct hm_doctor *doctor);\n'
 planted nginx-layout ngx_hivemind/ngx_table.c 'int x;\n'
 planted nginx-layout ngx_hivemind/routing/table.c 'ngx_int_t x;\n'
 planted nginx-layout ngx_hivemind/README.md '\x60moved.c\x60\n'
@@ -137,7 +154,7 @@ planted sleeps tests/system.py 'time.sleep(1)\n'
 planted unregistered tests/system/test_alone.c '/* A test. */\n'
 planted test-imports tests/system/test_one.py "from test""_other import helper\n"
 planted test-imports tests/bench/cost.sh "python3 -c 'import os, test""_other'\n"
-planted test-imports modules/good/tests/support.py "importlib.import_module('test""_other')\n"
+planted test-imports modules/roles/good/tests/support.py "importlib.import_module('test""_other')\n"
 planted unfinished docs/page.md "TO""DO: later\n"
 planted paths build.sh "ls /""home/me\n"
 planted spelling docs/page.md "Neighbo""urs are probed.\n"
@@ -145,19 +162,19 @@ planted spelling core/wire/peers.c "int hm_neighbo""ur_count;\n"
 planted dialect docs/page.md 'The node is lost for\ngood.\n'
 planted dialect README.md 'Start the node anew.\n'
 planted dialect core/wire/text.c 'char *text = "the node is away";\n'
-planted dialect core/output/texts.def 'TEXT("the node is "\n     "away")\n'
+planted dialect core/programs/hivemind/output/texts.def 'TEXT("the node is "\n     "away")\n'
 planted plugin-words core/wire/scope.c 'int hm_vip_count;\n'
 planted plugin-words core/wire/limits.h 'enum { HM_DCS_MAX };\n'
 planted plugin-words core/wire/text.c 'char *text = "line\\nDocker";\n'
 planted plugin-words core/wire/rows.def 'ROW(consul_session)\n'
 planted plugin-words core/wire/advice.c 'char *text = "run hivemind store list";\n'
-planted plugin-words core/state/below/key.c 'int nginx_key;\n'
-planted readmes modules/bare/meson.build 'module = {}\n'
-planted readmes modules/good/README.md '## Notes\n'
-planted layers modules/good/up.c '#include "modules/good/tests/fixture.h"\n'
-planted unregistered modules/good/tests/test_alone.c '/* A test. */\n'
+planted plugin-words core/wire/below/key.c 'int nginx_key;\n'
+planted readmes modules/roles/bare/meson.build 'module = {}\n'
+planted readmes modules/roles/good/README.md '## Notes\n'
+planted layers modules/roles/good/up.c '#include "modules/roles/good/tests/fixture.h"\n'
+planted unregistered modules/roles/good/tests/test_alone.c '/* A test. */\n'
 planted layers modules/dns/low/up.c '#include "modules/dns/high/high.h"\n'
-planted layers dns_processor/server/up.c '#include "modules/dns/low/low.h"\n'
+planted 'layers adapters' dns_processor/server/up.c '#include "modules/dns/low/low.h"\n'
 planted dns-layout modules/dns/unlisted/filter.c 'int x;\n'
 planted dns-layout dns_processor/adapter/undescribed.c 'int x;\n'
 planted dns-layout dns_processor/large.txt "$(printf 'x\\n%.0s' {1..29000})"

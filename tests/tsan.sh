@@ -5,8 +5,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 unit_tests=(dns_module dns_name_table dns_server dns_writer embed_closing http_server io_disk thread_queue)
 system_tests=(
-    modules/http/tests/test_http.py::test_a_stop_ends_waiting_requests_immediately
-    modules/store/tests/test_store.py::test_rows_are_read_and_written_over_http
+    modules/roles/http/tests/test_http.py::test_a_stop_ends_waiting_requests_immediately
+    modules/roles/store/tests/test_store.py::test_rows_are_read_and_written_over_http
 )
 export HIVEMIND_BUILD=build-tsan TSAN_OPTIONS="suppressions='$PWD/tests/tsan.supp'"
 # The runtime of gcc 12 does not start on kernels that randomize more than 28 address bits. A container may forbid setarch.

@@ -48,7 +48,7 @@
 #include "core/node/runtime/policy.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/private_api/host_services.h"
-#include "core/state/authorization.h"
+#include "core/state/authorization/authorization.h"
 #include "core/wire/role_request.h"
 #include "core/wire/secret_requests.h"
 

@@ -5,7 +5,7 @@
 #include "core/node/catalog/module_hosts.h"
 #include "core/node/modules.h"
 #include "core/node/runtime/node_struct.h"
-#include "core/state/allowed_vhosts.h"
+#include "core/state/sites/allowed_vhosts.h"
 
 #include <stddef.h>
 

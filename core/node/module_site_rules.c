@@ -1,7 +1,7 @@
 /* Implements core/private_api/site_calls.h. */
 #include "core/node/catalog/module_hosts.h"
 #include "core/private_api/site_calls.h"
-#include "core/state/declared_sites.h"
+#include "core/state/sites/declared_sites.h"
 
 unsigned hm_module_site_traits(const struct hm_records *records, struct hm_bytes name)
 {

@@ -7,7 +7,7 @@
 
 #include "core/crypto/offline_token.h"
 #include "core/effects/disk.h"
-#include "core/state/scopes.h"
+#include "core/state/view/scopes.h"
 
 struct hm_node;
 struct hm_module;

@@ -1,5 +1,5 @@
 /* A host has this tag while its machine shuts down, because the drain of a shutdown must silence no
- * alert (core/state/standby_records.h). */
+ * alert (core/state/outages/standby_records.h). */
 #pragma once
 
 #define HM_SHUTDOWN_TAG "hivemind-shutdown"

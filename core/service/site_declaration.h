@@ -8,7 +8,7 @@
 
 #include "core/service/site_options.h"
 
-/* core/state/declared_sites.h describes the records. */
+/* core/state/sites/declared_sites.h describes the records. */
 #define HM_SCOPE_SITES     "control.sites"
 #define HM_SCOPE_SITE_USES "control.site_uses"
 

@@ -1,11 +1,49 @@
-state_sources = files('allowed_vhosts.c', 'removal_brake.c', 'claim_table.c', 'consumers.c', 'join_rules.c', 'record_rules.c', 'lite_request_rules.c', 'vhost_grants.c',
-  'conditional_write.c', 'feature_gate.c', 'feature_hold.c', 'members.c', 'module_records.c', 'host_addresses.c', 'records.c', 'record_lookups.c', 'scopes.c', 'vhost_reservations.c', 'removal_brake_shares.c', 'snapshot.c', 'retained_events.c', 'state.c', 'join_token_rules.c', 'view.c',
-  'authorization.c', 'authorization_rules.c', 'admission_rules.c', 'name_lists.c', 'name_list_rules.c', 'revoke_rules.c')
-state_sources += files('outage_records.c', 'outage_rules.c')
-state_sources += files('declared_sites.c', 'site_changes.c', 'site_batch.c', 'site_preview.c', 'obsolete_rules.c', 'waiting_claims.c')
-state_sources += files('control_release.c')
-state_sources += files('departures.c', 'departure_rules.c')
-state_sources += files('change_batch.c', 'standby_records.c', 'standby_rules.c')
+state_sources = files(
+  'authorization/admission_rules.c',
+  'authorization/authorization.c',
+  'authorization/authorization_rules.c',
+  'authorization/join_token_rules.c',
+  'authorization/name_list_rules.c',
+  'authorization/name_lists.c',
+  'authorization/revoke_rules.c',
+  'change_batch.c',
+  'membership/consumers.c',
+  'membership/control_release.c',
+  'membership/departure_rules.c',
+  'membership/departures.c',
+  'membership/feature_gate.c',
+  'membership/feature_hold.c',
+  'membership/host_addresses.c',
+  'membership/join_rules.c',
+  'membership/lite_request_rules.c',
+  'membership/removal_brake.c',
+  'membership/removal_brake_shares.c',
+  'outages/outage_records.c',
+  'outages/outage_rules.c',
+  'outages/standby_records.c',
+  'outages/standby_rules.c',
+  'record_lookups.c',
+  'record_rules.c',
+  'retained_events.c',
+  'sites/allowed_vhosts.c',
+  'sites/claim_table.c',
+  'sites/declared_sites.c',
+  'sites/obsolete_rules.c',
+  'sites/site_batch.c',
+  'sites/site_changes.c',
+  'sites/site_preview.c',
+  'sites/vhost_grants.c',
+  'sites/vhost_reservations.c',
+  'sites/waiting_claims.c',
+  'snapshot.c',
+  'state.c',
+  'view/conditional_write.c',
+  'view/members.c',
+  'view/module_records.c',
+  'view/records.c',
+  'view/scopes.c',
+  'view/view.c',
+)
 state_lib = static_library('hm_state', state_sources,
   dependencies: [log, gossip, push])
 state = declare_dependency(link_with: state_lib, dependencies: [log, gossip, push, conf])

@@ -1,14 +1,14 @@
 /* The rules for requests that change host configs, write records and emit user events. */
 #include "core/service/host_config.h"
 #include "core/service/service_rules.h"
-#include "core/state/declared_sites.h"
-#include "core/state/name_list_rules.h"
-#include "core/state/obsolete_rules.h"
-#include "core/state/outage_records.h"
-#include "core/state/outage_rules.h"
-#include "core/state/scopes.h"
-#include "core/state/standby_rules.h"
+#include "core/state/authorization/name_list_rules.h"
+#include "core/state/outages/outage_records.h"
+#include "core/state/outages/outage_rules.h"
+#include "core/state/outages/standby_rules.h"
+#include "core/state/sites/declared_sites.h"
+#include "core/state/sites/obsolete_rules.h"
 #include "core/state/state_internal.h"
+#include "core/state/view/scopes.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
-#include "core/state/authorization.h"
-#include "core/state/departure_rules.h"
+#include "core/state/authorization/authorization.h"
+#include "core/state/membership/departure_rules.h"
 #include "core/state/state_internal.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
 
 #include "core/log/state_machine.h"
 #include "core/state/retained_events.h"
-#include "core/state/view.h"
+#include "core/state/view/view.h"
 
 /* The state machine callbacks for the log; their context is a struct hm_state. An outcome's
  * index is the index of the last event, or 0 if the request emitted none. hm_state_event returns

@@ -2,10 +2,10 @@
 #pragma once
 
 #include "core/log/sessions.h"
-#include "core/state/allowed_vhosts.h"
-#include "core/state/authorization.h"
-#include "core/state/claim_table.h"
-#include "core/state/departures.h"
+#include "core/state/authorization/authorization.h"
+#include "core/state/membership/departures.h"
+#include "core/state/sites/allowed_vhosts.h"
+#include "core/state/sites/claim_table.h"
 
 /* A host whose name or address may have changed. `lite` is the name of a lite client, or empty. */
 struct hm_moved_host {

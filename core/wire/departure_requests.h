@@ -1,4 +1,4 @@
-/* The request for the records of departed machines (core/state/departures.h). */
+/* The request for the records of departed machines (core/state/membership/departures.h). */
 #pragma once
 
 /* A request to the role `control`. The reply is a message departure_listing.

@@ -98,8 +98,9 @@ enum hm_claim_obstacle hm_phrase_decode_claim_obstacle(struct hm_bytes reason);
 #define HM_PHRASE_NO_OTHER       "no other " /* another machine or the data depends on this node */
 #define HM_PHRASE_QUORUM_AT_RISK "would be no quorum"
 #define HM_PHRASE_LAST_VOTER     "whole control plane"
-/* modules/setup/backup.sh reads the refusal to create a dataset: */
+/* modules/commands/setup/backup.sh reads the refusal to create a dataset: */
 #define HM_PHRASE_REPLICAS_OFFLINE "replicas are offline"
-/* modules/setup/role.sh reads the status field `unreplicated`, and `hivemind check-config`: */
+/* modules/commands/setup/role.sh reads the status field `unreplicated`, and `hivemind
+ * check-config`: */
 #define HM_PHRASE_DATASET       "dataset "
 #define HM_PHRASE_NEEDS_RESTART "require a restart"

@@ -28,7 +28,8 @@
  * route, up to a limit. For a login service, the last word is "login=TARGET". */
 #define HM_BROKEN_ROUTES_REQUEST      19u
 #define HM_DECLARED_ROUTE_UNAVAILABLE "(unavailable)"
-/* The reply ends with the line "SCOPE KEY" for each expired outage (core/state/outage_records.h).
+/* The reply ends with the line "SCOPE KEY" for each expired outage
+ * (core/state/outages/outage_records.h).
  */
 
 /* The numbers 20 to 22 were requests of release 1.3, and must not be reused. */

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "core/include/hivemind/command.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/wire/name.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 #include <jansson.h>
 

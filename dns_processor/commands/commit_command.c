@@ -1,6 +1,6 @@
 /* `hivemind dns commit`: commits this node's settings of a zone (commit_requests.c). */
 #include "dns_processor/commands/commands.h"
-#include "modules/lib/dns_protocol/messages.h"
+#include "dns_processor/protocol/messages.h"
 
 static int run_commit(struct hm_cli *cli)
 {

@@ -1,7 +1,7 @@
 /* `hivemind dns query`: shows and explains a DNS node's answer for a name. */
 #include "dns_processor/commands/commands.h"
 
-#include "modules/lib/dns_protocol/messages.h"
+#include "dns_processor/protocol/messages.h"
 
 #include <hivemind/json.h>
 

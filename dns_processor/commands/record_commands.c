@@ -2,13 +2,13 @@
  * DNS node (record_requests.c). The CLI parses and formats the record text. */
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/commands/record_batch.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/records/rdata_parser.h"
 #include "dns_processor/records/record_printer.h"
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/record_types.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 #include <hivemind/codec.h>
 #include <hivemind/json.h>

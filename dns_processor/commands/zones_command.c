@@ -2,7 +2,7 @@
  * to a DNS node (zone_requests.c). */
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/plugins.h"
-#include "modules/lib/dns_protocol/messages.h"
+#include "dns_processor/protocol/messages.h"
 
 #include "dns_processor/role/transfer_states.h"
 

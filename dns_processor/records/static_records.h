@@ -5,8 +5,8 @@
  * and take precedence. */
 #pragma once
 
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/wire/packet.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 #include <hivemind/base.h>
 

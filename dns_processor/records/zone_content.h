@@ -3,8 +3,8 @@
 #pragma once
 
 #include "core/conf/error_list.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/wire/name.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 /* Limit for one zone, including all included files. */
 #define HM_DNS_ZONE_FILE_BYTES_MAX (64u << 20)

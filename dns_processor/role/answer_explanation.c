@@ -6,13 +6,13 @@
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/adapter/role_records.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/records/ldns_records.h"
 #include "dns_processor/records/record_printer.h"
 #include "dns_processor/role/peers.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/server/query_handler.h"
 #include "dns_processor/wire/record_types.h"
-#include "modules/lib/dns_protocol/messages.h"
 #include <hivemind/dns_requests.h>
 #include <hivemind/http.h>
 

@@ -3,10 +3,10 @@
 #include "core/conf/error_list.h"
 #include "core/conf/printer.h"
 #include "dns_processor/adapter/catalog_sync.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/server/filter_chain.h"
 #include "dns_processor/settings/zone_options.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/sites.h>

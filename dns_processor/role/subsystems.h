@@ -3,6 +3,7 @@
  * module's hooks call the subsystems in table order. */
 #pragma once
 
+#include "core/role_support/clock_check.h"
 #include "dns_processor/adapter/record_synthesis.h"
 #include "dns_processor/answers/name_pairs.h"
 #include "dns_processor/role/replies.h"
@@ -11,7 +12,6 @@
 #include "dns_processor/role/zones/configured_zones.h"
 #include "dns_processor/server/server.h"
 #include "dns_processor/settings/server_settings.h"
-#include "modules/lib/common/clock_check.h"
 #include <hivemind/module.h>
 #include <stddef.h>
 

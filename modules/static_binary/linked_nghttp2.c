@@ -1,5 +1,5 @@
 /* Links nghttp2 into the static program, for gRPC health checks. */
-#include "modules/host/health_checks/nghttp2_library.h"
+#include "modules/roles/host/health_checks/nghttp2_library.h"
 
 #define INITIALIZER(name) .name = name,
 

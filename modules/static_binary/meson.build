@@ -1,6 +1,8 @@
 # The static program for ./build.sh tarball, which needs no library of the system that it runs on.
 static_modules = static_library('hm_static_modules', 'modules.c', 'no_tls.c', 'linked_nghttp2.c', dependencies: nghttp2_headers,
   include_directories: [root, public_headers], build_by_default: false)
+module_support_libs = [role_support_lib, connection_probe_lib, dns_protocol_lib, machine_inspection_lib, nginx_config_lib, problems_lib,
+  diagnosis_lib, installer_lib, sites_lib, site_requests_lib]
 static_libraries = [module_support_libs, dns_lib, machine_lib, io_lib, node_lib, names_lib, output_lib, state_lib, log_lib,
   push_lib, gossip_lib, effects_lib, conf_lib, crypto_lib, service_lib, wire_lib, base_lib] + dns_plugin_libs
 foreach name, archive : module_libs

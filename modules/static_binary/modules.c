@@ -1,7 +1,7 @@
 /* The modules that are linked into the static program. It loads no others: a shared object would
  * bring a second libc into the process. So the functions of libc that load shared objects are
  * replaced here by ones that fail. */
-#include "core/cli/framework/plugin_loading/module_loader.h"
+#include "core/programs/hivemind/framework/plugin_loading/module_loader.h"
 
 /* The dns role exports the generic symbol names of a standalone module. */
 #define hm_dns_module        hm_module

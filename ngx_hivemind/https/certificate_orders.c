@@ -3,7 +3,7 @@
 #include "core/base/utf8.h"
 #include "core/io/os/text_file.h"
 #include "core/wire/legacy_phrases.h"
-#include "modules/lib/nginx_protocol/requests.h"
+#include "ngx_hivemind/protocol/requests.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/records.h>

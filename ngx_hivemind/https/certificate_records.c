@@ -1,7 +1,7 @@
 #include "ngx_hivemind/https/certificate_records.h"
 
-#include "modules/lib/nginx_protocol/requests.h"
 #include "ngx_hivemind/https/certificate_orders.h"
+#include "ngx_hivemind/protocol/requests.h"
 #include "ngx_hivemind/routing/load_balancer.h"
 
 #include <hivemind/records.h>

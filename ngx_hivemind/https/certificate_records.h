@@ -2,12 +2,12 @@
  * that nginx workers read.
  *
  * The record "site NAME" in scope `nginx.https` holds the PEM text and private key, encrypted for a
- * key pair whose secret key only nginx nodes have (modules/lib/common/shared_secret.h). The record
+ * key pair whose secret key only nginx nodes have (core/role_support/shared_secret.h). The record
  * "secret" holds the public key. See certificate_orders.h for the other records. */
 #pragma once
 
-#include "modules/lib/common/clock_check.h"
-#include "modules/lib/common/shared_secret.h"
+#include "core/role_support/clock_check.h"
+#include "core/role_support/shared_secret.h"
 #include "ngx_hivemind/https/certificate.h"
 #include "ngx_hivemind/routing/table_writer.h"
 

@@ -1,7 +1,7 @@
 /* Reports the state and problems of each certificate, for `hivemind https list`, `doctor` and
  * the web UI. */
-#include "modules/lib/nginx_protocol/requests.h"
 #include "ngx_hivemind/https/certificate_orders.h"
+#include "ngx_hivemind/protocol/requests.h"
 
 #include <hivemind/system.h>
 

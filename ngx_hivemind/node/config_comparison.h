@@ -1,7 +1,7 @@
 /* Compares the local configuration items that the nginx nodes publish. */
 #pragma once
 
-#include "modules/lib/nginx_protocol/local_config.h"
+#include "ngx_hivemind/protocol/local_config.h"
 
 /* Appends the response to HM_NGINX_REQUEST_DIFFERENCES. Compares the live nodes that serve virtual
  * hosts with each other, and likewise the remaining nginx nodes. */

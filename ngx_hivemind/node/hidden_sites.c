@@ -1,6 +1,6 @@
 #include "ngx_hivemind/node/hidden_sites.h"
 
-#include "core/state/declared_sites.h"
+#include "core/state/sites/declared_sites.h"
 
 #define WARNINGS_MAX 32u
 

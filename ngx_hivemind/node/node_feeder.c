@@ -8,13 +8,13 @@
 #include "core/node/runtime/store_requests.h"
 #include "core/wire/message.h"
 #include "core/wire/setting_review.h"
-#include "modules/lib/nginx_protocol/requests.h"
 #include "ngx_hivemind/https/certificate_orders.h"
 #include "ngx_hivemind/node/config_comparison.h"
 #include "ngx_hivemind/node/feeder.h"
 #include "ngx_hivemind/node/hidden_sites.h"
 #include "ngx_hivemind/node/site_list.h"
 #include "ngx_hivemind/node/traffic_report.h"
+#include "ngx_hivemind/protocol/requests.h"
 #include "ngx_hivemind/routing/route_builder.h"
 
 #include <hivemind/sites.h>

@@ -1,8 +1,8 @@
 #include "ngx_hivemind/node/site_list.h"
 
 #include "core/base/memory.h"
-#include "core/state/declared_sites.h"
-#include "core/state/view.h"
+#include "core/state/sites/declared_sites.h"
+#include "core/state/view/view.h"
 #include "ngx_hivemind/routing/site_rules.h"
 
 #include <hivemind/records.h>

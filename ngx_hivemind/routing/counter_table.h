@@ -7,7 +7,7 @@
 #pragma once
 
 #include "core/base/ids.h"
-#include "modules/lib/nginx_protocol/traffic_rows.h"
+#include "ngx_hivemind/protocol/traffic_rows.h"
 
 #define HM_COUNTER_SLOTS_MAX 16384u
 #define HM_COUNTER_IDLE_MS   3600000u

@@ -1,7 +1,7 @@
 #include "ngx_hivemind/routing/route_builder.h"
 
 #include "core/node/catalog/module_hosts.h"
-#include "core/state/declared_sites.h"
+#include "core/state/sites/declared_sites.h"
 #include "ngx_hivemind/routing/site_rules.h"
 
 /* The fixed cost of a route, in units of one instance. */

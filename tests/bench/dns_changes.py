@@ -14,7 +14,7 @@ from commands import ANSWER, Control, varint
 from dns_peers import ZONE
 
 ROLE_ASK = 219  # core/wire/messages.def
-ADD_RECORD = 2  # HM_DNS_REQUEST_EDIT of modules/lib/dns_protocol/messages.h
+ADD_RECORD = 2  # HM_DNS_REQUEST_EDIT of dns_processor/protocol/messages.h
 TIMEOUT_MS = 10000
 CHANGES = 200
 WARM_UP = 10

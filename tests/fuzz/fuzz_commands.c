@@ -4,8 +4,8 @@
  * (u8) and raw bytes. The node closes the connection after the last response. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/cli/framework/cli.h"
-#include "modules/control/commands.h"
+#include "core/programs/hivemind/framework/cli.h"
+#include "modules/roles/control/commands.h"
 
 #include <hivemind/command.h>
 

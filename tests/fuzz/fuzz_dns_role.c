@@ -6,6 +6,7 @@
  * follows, otherwise as text. */
 #include "core/base/assert.h"
 #include "dns_processor/adapter/consul_names.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/zone_history.h"
@@ -15,7 +16,6 @@
 #include "dns_processor/wire/tsig.h"
 #include "modules/dns/keystore/sealed_keys.h"
 #include "modules/dns/update/update_batch.h"
-#include "modules/lib/dns_protocol/messages.h"
 #include "tests/unit/dns/dns_node.h"
 
 #include <hivemind/codec.h>

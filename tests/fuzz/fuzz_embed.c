@@ -3,7 +3,7 @@
  * input is a script: an event kind (u8), then its data. The first byte selects whether the server
  * bootstraps its log alone, bootstraps it with peers, or waits to be added. */
 #include "core/base/assert.h"
-#include "core/libhivemind/internal.h"
+#include "core/programs/libhivemind/internal.h"
 
 #include <string.h>
 

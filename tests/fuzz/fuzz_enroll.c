@@ -4,8 +4,8 @@
 #include "core/base/assert.h"
 #include "core/crypto/enroll_frames.h"
 #include "core/log/replica.h"
-#include "core/state/authorization.h"
-#include "core/state/join_token_rules.h"
+#include "core/state/authorization/authorization.h"
+#include "core/state/authorization/join_token_rules.h"
 #include "tests/test_keys.h"
 
 #include <string.h>

@@ -3,7 +3,7 @@
  * length (u8), then a message of that length. Length 255 generates an answer with the next byte as
  * seed. */
 #include "core/base/assert.h"
-#include "core/lite/lease.h"
+#include "core/programs/lite/lease.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/utf8.h"
 #include "core/crypto/offline_token.h"
-#include "core/state/name_lists.h"
+#include "core/state/authorization/name_lists.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* Fuzzes the reply of an nginx node to HM_NGINX_REQUEST_TRAFFIC. */
 #include "core/base/assert.h"
-#include "modules/control/traffic_figures/traffic_sums.h"
+#include "modules/sites/traffic/traffic_sums.h"
 
 #include <math.h>
 

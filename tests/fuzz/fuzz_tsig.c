@@ -1,8 +1,8 @@
 /* Fuzzes DNS requests and responses with TSIG signatures. Messages that this code signs must pass
  * its own verification. Also fuzzes the messages about keys. */
 #include "core/base/assert.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/wire/tsig.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 #include <string.h>
 

@@ -4,11 +4,11 @@ fuzz_deps = [ldns, cmocka, jansson, base, wire, wire_random, state, node, conf, 
   output, machine, machine_inspection, ngx_table]
 fuzz_more = {
   'data_directory': files('../unit/journal_disk.c'),
-  'lite': files('../../core/lite/lease.c'),
-  'traffic': files('../../modules/control/traffic_figures/traffic_sums.c'),
+  'lite': files('../../core/programs/lite/lease.c'),
+  'traffic': files('../../modules/sites/traffic/traffic_sums.c'),
   'commands': [cli_files, module_sources['control'], module_sources.get('names', [])], # the whole program, with main() renamed
 }
-fuzz_libraries = {'commands': [cluster_problems, connection_probe], 'dns_conf': [dns_node], 'dns_role': [dns_node],
+fuzz_libraries = {'commands': [cluster_problems, connection_probe, site_requests], 'dns_conf': [dns_node], 'dns_role': [dns_node],
   'site_file': [site_operations]}
 # These fuzzers test the DNS server together with several plugins.
 fuzz_dns_plugins = {

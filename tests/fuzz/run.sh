@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 name=$1
 seconds=$2
-folder=$(dirname "$(ls tests/fuzz/"$name.tar" modules/{,dns/}*/tests/"$name.tar" 2>/dev/null || true)")
+folder=$(dirname "$(ls tests/fuzz/"$name.tar" modules/*/*/tests/"$name.tar" 2>/dev/null || true)")
 corpus=build-fuzz/corpus/$name
 found=build-fuzz/found/$name
 arguments=(-timeout=10 -rss_limit_mb=1024 -print_final_stats=1 "-artifact_prefix=build-fuzz/$name-")

@@ -2,9 +2,9 @@
  * simulator has configured, and use none of the product's permission checks. */
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/node/runtime/trusted_nodes_internal.h"
-#include "core/state/authorization.h"
+#include "core/state/authorization/authorization.h"
 #include "core/state/retained_events.h"
-#include "core/state/scopes.h"
+#include "core/state/view/scopes.h"
 #include "core/wire/message.h"
 #include "tests/node_inside.h"
 #include "tests/sim/byzantine.h"

@@ -5,7 +5,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
-#include "core/lite/lease.h"
+#include "core/programs/lite/lease.h"
 #include "core/wire/message.h"
 
 #define CLUSTER_LITES_MAX 6

@@ -2,7 +2,7 @@ sim_sources = files('byzantine.c', 'byzantine_check.c', 'byzantine_forge.c', 'by
   'mass_failures.c', 'log_backups.c', 'log_check.c', 'log_clients.c', 'cluster.c',
   'cluster_check.c', 'crowd.c', 'crowd_net.c', 'mass_recovery.c', 'disk.c', 'faults.c', 'replicated_log.c', 'kinds.c', 'lite_hosts.c', 'lite_hosts_check.c', 'main.c',
   'members.c', 'net.c', 'operator.c', 'backup_restore.c', 'scale.c', 'scale_check.c', 'scale_events.c',
-  'scenario.c', 'scenario_cluster.c', 'scenario_returns.c', 'signature_cache.c', 'suites.c', 'bugs.c', 'world.c', 'log_client.c', '../../core/lite/lease.c',
+  'scenario.c', 'scenario_cluster.c', 'scenario_returns.c', 'signature_cache.c', 'suites.c', 'bugs.c', 'world.c', 'log_client.c', '../../core/programs/lite/lease.c',
   '../../core/io/transport/handshake_budget.c')
 sim_deps = [wire_random]
 planted_tables = files('planted.txt')

@@ -5,7 +5,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/node/runtime/trusted_nodes_internal.h"
-#include "core/state/authorization_rules.h"
+#include "core/state/authorization/authorization_rules.h"
 #include "core/wire/limits.h"
 #include "tests/node_inside.h"
 #include "tests/sim/cluster.h"

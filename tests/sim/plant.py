@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """plant.py TABLE SOURCE OUTPUT DEPFILE: copies SOURCE to OUTPUT and inserts its bugs from planted.txt. A row that
-does not match the source is an error. For a source of a module, modules/NAME/tests/planted.txt replaces TABLE."""
+does not match the source is an error. For a source of a module, modules/KIND/NAME/tests/planted.txt replaces TABLE."""
 
 import pathlib
 import re
@@ -32,7 +32,7 @@ def main():
     root = table.resolve().parents[2]
     name = str(source.resolve().relative_to(root))
     if name.startswith("modules/"):
-        table = root.joinpath(*name.split("/")[:2], "tests", "planted.txt")
+        table = root.joinpath(*name.split("/")[:3], "tests", "planted.txt")
     text = source.read_text()
     for file, line, code, bug in rows(table):
         if not (root / file).exists():

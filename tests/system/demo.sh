@@ -4,6 +4,6 @@
 set -euo pipefail
 python=$(dirname "$0")/../python.sh
 if [[ "${2:-}" = blog || "${2:-}" = federation ]]; then
-    HIVEMIND_BUILD=$1 exec "$python" "$(dirname "$0")"/../../modules/*/tests/"${2}_sites.py"
+    HIVEMIND_BUILD=$1 exec "$python" "$(dirname "$0")"/../../modules/*/*/tests/"${2}_sites.py"
 fi
 exec "$python" "$(dirname "$0")/demo.py" "$@"

@@ -1,7 +1,7 @@
 /* enroll NAME [--no-control | --other]: reads a join token from standard input, uses it to obtain
  * the cluster key, and prints the cluster's response as JSON. `hivemind join` would write the
  * response to files. With --other, enrolls as a different machine. */
-#include "modules/setup/enroll_client.h"
+#include "modules/commands/setup/enroll_client.h"
 
 #include <stdio.h>
 #include <string.h>

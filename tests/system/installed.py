@@ -16,12 +16,12 @@ def install(host, *packages):
     text = (build / "systemd" / "hivemind.service").read_text(encoding="utf-8")
     prefix = re.search("^ExecStart=(.*)/bin/hivemind ", text, re.M)[1]
     host.run(f"apt-get install -y {' '.join((*LIBRARIES, *packages))}", timeout=120)
-    host.put(build / "core" / "cli" / "hivemind", f"{prefix}/bin/hivemind")
+    host.put((build / "bin" / "hivemind").resolve(), f"{prefix}/bin/hivemind")
     for module in (build / "modules").glob("*.so"):
         host.put(module.resolve(), f"{prefix}/lib/hivemind/modules/{module.name}")
     for script in "backup", "resolver", "role":
-        host.put(ROOT / "modules" / "setup" / f"{script}.sh", f"{prefix}/lib/hivemind/{script}")
-    for unit in *(build / "systemd").glob("hivemind*.*"), *(build / "modules").glob("*/hivemind*.service"):
+        host.put(ROOT / "modules/commands/setup" / f"{script}.sh", f"{prefix}/lib/hivemind/{script}")
+    for unit in *(build / "systemd").glob("hivemind*.*"), *(build / "modules").glob("*/*/hivemind*.service"):
         host.put(unit, f"{prefix}/lib/systemd/system/{unit.name}")
     host.put(ROOT / "systemd" / "hivemind.sysusers.conf", "/usr/lib/sysusers.d/hivemind.conf")
     if "nginx" in packages:

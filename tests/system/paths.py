@@ -13,3 +13,8 @@ NGINX_MODULE = NGINX_BUILD / "ngx_hivemind" / "ngx_hivemind.so"
 NGINX_STREAM_MODULE = NGINX_BUILD / "ngx_hivemind" / "ngx_stream_hivemind.so"
 CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
 INCLUDE_FLAGS = [f"-I{ROOT}", f"-I{ROOT}/core/include", f"-I{BUILD}/core/include"]
+
+
+def find_modules(tree=ROOT):
+    """Returns {name: folder} for the modules of a source tree, without the DNS plugins."""
+    return {readme.parent.name: readme.parent for readme in sorted(tree.glob("modules/*/*/README.md")) if readme.parts[-3] != "dns"}

@@ -15,7 +15,7 @@ import subprocess
 import sys
 
 from nginx_program import NGINX, SANITIZED_NGINX
-from paths import BUILD, NGINX_MODULE, ROOT
+from paths import BUILD, NGINX_MODULE, ROOT, find_modules
 
 PATH = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
 EXIT_SKIPPED = 77
@@ -68,7 +68,7 @@ def skip(reason):
 
 def import_module_helper(module, name):
     """Imports a test helper of an optional module. Skips the test if the module was deleted from the tree."""
-    if not (ROOT / "modules" / module).exists():
+    if module not in find_modules():
         skip(f"needs the module {module}")
     return importlib.import_module(name)
 

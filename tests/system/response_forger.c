@@ -3,8 +3,8 @@
  * role nginx. */
 #include "core/base/words.h"
 #include "core/wire/message.h"
-#include "modules/lib/dns_protocol/messages.h"
-#include "modules/lib/nginx_protocol/requests.h"
+#include "dns_processor/protocol/messages.h"
+#include "ngx_hivemind/protocol/requests.h"
 
 #include <hivemind/module.h>
 

@@ -21,7 +21,7 @@ static void put_record(struct hm_module_ctx *ctx, const char *scope, const char 
 static void put_federation(struct hm_module_ctx *ctx, const char *other)
 {
     HM_LOCAL(hm_buf, value);
-    /* The encoding of dc_record (modules/dc/messages.def): DC "own" is a member of list 2 of
+    /* The encoding of dc_record (modules/roles/dc/messages.def): DC "own" is a member of list 2 of
      * federation 1, which has two DCs without addresses. All later fields are empty. */
     static const char head[] = "\3own\2\1\2\0\2\3own";
     hm_buf_append(&value, head, sizeof head);
@@ -82,7 +82,8 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     if (hm_name_is(hm_module_name(ctx), "sessions") && hm_module_has_state(ctx)) {
         HM_LOCAL(hm_buf, value);
         struct hm_id self = hm_module_node_id(ctx);
-        /* The encodings of consul_key and consul_session (modules/consul/messages.def). */
+        /* The encodings of consul_key and consul_session
+         * (modules/extensions/consul/messages.def). */
         if (*step < 50) {
             hm_buf_append(&value, (uint8_t[20]){0}, 20);
         } else {
@@ -110,7 +111,8 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     if (dataset && *step == 0) {
         put_record(ctx, "store.datasets", "../evil", dataset->value);
         put_record(ctx, "dc.gips", "a.b; evil #", hm_bytes_of_text("web"));
-        /* dc_offers (modules/dc/messages.def): DC "other" offers the GIP "a;evil" at 127.0.0.1. */
+        /* dc_offers (modules/roles/dc/messages.def): DC "other" offers the GIP "a;evil" at
+         * 127.0.0.1. */
         static const char offers[] = "\5other\0\1\6a;evil\1\1\4\177\0\0\1\0\0";
         put_record(ctx, "dc.state", "offers other",
                    (struct hm_bytes){(const uint8_t *)offers, sizeof offers - 1});

@@ -4,7 +4,7 @@
 #include "core/private_api/host_calls.h"
 #include "core/private_api/host_services.h"
 #include "core/wire/feature.h"
-#include "modules/host/health_checks/port_scanner.h"
+#include "modules/roles/host/health_checks/port_scanner.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/test.h"
 

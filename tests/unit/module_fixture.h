@@ -8,7 +8,7 @@
 #include "core/node/catalog/catalog.h"
 #include "core/node/runtime/module_internal.h"
 #include "core/private_api/host_calls.h"
-#include "core/state/feature_gate.h"
+#include "core/state/membership/feature_gate.h"
 
 #include <poll.h>
 

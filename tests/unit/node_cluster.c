@@ -3,7 +3,7 @@
 #include "core/wire/message.h"
 
 #include "core/base/memory.h"
-#include "modules/lib/dns_protocol/messages.h"
+#include "dns_processor/protocol/messages.h"
 #include "tests/node_inside.h"
 #include "tests/publish_config.h"
 #include "tests/unit/test.h"

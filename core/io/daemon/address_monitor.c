@@ -8,7 +8,7 @@
 #include "core/io/os/loop_handles.h"
 #include "core/io/os/text_file.h"
 #include "core/node/node.h"
-#include "core/state/view.h"
+#include "core/state/view/view.h"
 
 #include <fcntl.h>
 #include <stdio.h>

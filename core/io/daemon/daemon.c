@@ -12,7 +12,7 @@
 #include "core/io/os/text_file.h"
 #include "core/io/os/thread_queue.h"
 #include "core/io/transport/transport.h"
-#include "core/state/authorization.h"
+#include "core/state/authorization/authorization.h"
 
 #include <hivemind/system.h>
 

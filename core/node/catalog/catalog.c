@@ -1,8 +1,8 @@
 /* The service catalog. A host's config can arrive by push (hm_catalog_push) and from the log
  * (apply_committed). The newer version takes precedence, regardless of the order of arrival. */
 #include "core/node/catalog/catalog.h"
-#include "core/state/declared_sites.h"
-#include "core/state/outage_records.h"
+#include "core/state/outages/outage_records.h"
+#include "core/state/sites/declared_sites.h"
 
 #include "core/crypto/signatures.h"
 #include "core/node/catalog/host_table.h"
@@ -11,8 +11,8 @@
 #include "core/node/catalog/service_index.h"
 #include "core/service/host_config.h"
 #include "core/service/service_rules.h"
-#include "core/state/authorization.h"
-#include "core/state/name_lists.h"
+#include "core/state/authorization/authorization.h"
+#include "core/state/authorization/name_lists.h"
 
 #include <string.h>
 

@@ -5,7 +5,7 @@
 #include "core/node/catalog/instances.h"
 #include "core/node/catalog/lost_sites.h"
 #include "core/push/reconciliation.h"
-#include "core/state/view.h"
+#include "core/state/view/view.h"
 
 #include <hivemind/module.h> /* struct hm_change_note */
 

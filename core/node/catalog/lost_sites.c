@@ -1,7 +1,7 @@
 #include "core/node/catalog/lost_sites.h"
 
-#include "core/state/declared_sites.h"
-#include "core/state/outage_records.h"
+#include "core/state/outages/outage_records.h"
+#include "core/state/sites/declared_sites.h"
 
 #include <hivemind/module.h>
 

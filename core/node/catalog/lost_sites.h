@@ -1,8 +1,8 @@
 /* Lost sites: virtual hosts that stay granted to their service after the last host that announced
- * them has failed (core/state/vhost_reservations.c). */
+ * them has failed (core/state/sites/vhost_reservations.c). */
 #pragma once
 
-#include "core/state/view.h"
+#include "core/state/view/view.h"
 
 struct hm_lost_site {
     struct hm_name service;

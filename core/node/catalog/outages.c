@@ -1,8 +1,8 @@
 #include "core/node/catalog/outages.h"
 
 #include "core/node/catalog/service_index.h"
-#include "core/state/declared_sites.h"
-#include "core/state/standby_records.h"
+#include "core/state/outages/standby_records.h"
+#include "core/state/sites/declared_sites.h"
 
 #define SITE_OUTAGES_MAX 16384u
 

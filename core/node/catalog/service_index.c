@@ -3,7 +3,7 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/node/catalog/instances.h"
-#include "core/state/declared_sites.h"
+#include "core/state/sites/declared_sites.h"
 
 #include <string.h>
 

@@ -3,8 +3,8 @@
 #include "core/node/cluster_repair/cluster_repair.h"
 
 #include "core/node/runtime/peers.h"
-#include "core/state/authorization.h"
-#include "core/state/departures.h"
+#include "core/state/authorization/authorization.h"
+#include "core/state/membership/departures.h"
 #include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>

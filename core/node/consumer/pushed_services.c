@@ -7,7 +7,7 @@
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/policy.h"
 #include "core/service/host_config.h"
-#include "core/state/authorization.h"
+#include "core/state/authorization/authorization.h"
 
 void hm_pushed_services_on_message(struct hm_node *node, const struct hm_sender *sender,
                                    const struct hm_message *message)

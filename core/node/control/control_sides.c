@@ -2,8 +2,8 @@
 
 #include "core/node/log_management/log_clock.h"
 #include "core/node/log_management/named_logs.h"
-#include "core/state/authorization.h"
-#include "core/state/scopes.h"
+#include "core/state/authorization/authorization.h"
+#include "core/state/view/scopes.h"
 
 #define LEAD_TICK_MS     100u
 #define ADVICE_BYTES_MAX 255u

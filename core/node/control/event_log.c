@@ -19,8 +19,8 @@
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
-#include "core/state/authorization.h"
-#include "core/state/feature_hold.h"
+#include "core/state/authorization/authorization.h"
+#include "core/state/membership/feature_hold.h"
 
 #define SILENCE_MS       3000u
 #define VOTER_SILENCE_MS 1000u

@@ -5,7 +5,7 @@
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/authorization.h"
+#include "core/state/authorization/authorization.h"
 
 /* `index` covers the members of the digest that are searched. */
 static bool is_in_digest(const struct hm_joined *digest, const struct hm_index *index,

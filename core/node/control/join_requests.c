@@ -11,8 +11,8 @@
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/authorization.h"
-#include "core/state/feature_hold.h"
+#include "core/state/authorization/authorization.h"
+#include "core/state/membership/feature_hold.h"
 #include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/peers.h"
-#include "core/state/authorization.h"
+#include "core/state/authorization/authorization.h"
 #include "core/wire/limits.h"
 
 #define FORWARD_MS 3000u /* added to the timeout of a command that goes to the leader */

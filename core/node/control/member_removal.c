@@ -9,8 +9,8 @@
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/authorization.h"
-#include "core/state/outage_records.h"
+#include "core/state/authorization/authorization.h"
+#include "core/state/outages/outage_records.h"
 #include "core/wire/feature.h"
 
 #include <string.h>

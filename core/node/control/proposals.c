@@ -10,8 +10,8 @@
 #include "core/node/runtime/node_permissions.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/authorization.h"
-#include "core/state/join_token_rules.h"
+#include "core/state/authorization/authorization.h"
+#include "core/state/authorization/join_token_rules.h"
 
 #include <stdio.h>
 

@@ -8,8 +8,8 @@
 #include "core/service/instance_key.h"
 #include "core/service/lost_check.h"
 #include "core/service/lost_instance.h"
-#include "core/state/authorization.h"
-#include "core/state/feature_hold.h"
+#include "core/state/authorization/authorization.h"
+#include "core/state/membership/feature_hold.h"
 
 #include <stdio.h>
 #include <string.h>

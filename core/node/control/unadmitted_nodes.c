@@ -1,6 +1,6 @@
 #include "core/node/control/unadmitted_nodes.h"
 
-#include "core/state/authorization.h"
+#include "core/state/authorization/authorization.h"
 
 #define RETENTION_MS 60000u
 

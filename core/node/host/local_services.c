@@ -11,7 +11,7 @@
 #include "core/service/host_config.h"
 #include "core/service/service_rules.h"
 #include "core/service/site_selection.h"
-#include "core/state/name_lists.h"
+#include "core/state/authorization/name_lists.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
 
 #include "core/node/log_management/log_records.h"
 #include "core/node/log_management/named_logs.h"
-#include "core/state/control_release.h"
+#include "core/state/membership/control_release.h"
 
 static bool lists_log(const struct hm_backup_head *head, uint32_t log, const struct hm_name *name)
 {

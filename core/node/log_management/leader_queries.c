@@ -1,7 +1,7 @@
 #include "core/node/log_management/leader_queries.h"
 
 #include "core/node/runtime/incoming_requests.h"
-#include "core/state/scopes.h"
+#include "core/state/view/scopes.h"
 
 bool hm_leader_query_is_allowed(struct hm_node *node, const struct hm_request *request)
 {

@@ -8,8 +8,8 @@
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/outgoing_requests.h"
-#include "core/state/conditional_write.h"
-#include "core/state/feature_hold.h"
+#include "core/state/membership/feature_hold.h"
+#include "core/state/view/conditional_write.h"
 
 #define HM_USER_LOGS_MAX 60u   /* maximum number of logs made with `log create` */
 #define LOGS_MAX         64u   /* maximum number of logs, including the logs of roles */

@@ -1,8 +1,8 @@
 /* The list of named logs, which is stored as records in the state of the event log. */
 #pragma once
 
-#include "core/state/records.h"
-#include "core/state/scopes.h"
+#include "core/state/view/records.h"
+#include "core/state/view/scopes.h"
 
 #include <hivemind/base.h>
 

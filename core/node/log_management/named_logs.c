@@ -3,7 +3,7 @@
 #include "core/node/log_management/named_logs.h"
 
 #include "core/node/runtime/io_queue.h"
-#include "core/state/departures.h"
+#include "core/state/membership/departures.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -9,7 +9,7 @@
 
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/peers.h"
-#include "core/state/authorization.h"
+#include "core/state/authorization/authorization.h"
 
 #define CHECK_INTERVAL_MS  100u
 #define GROWTH_INTERVAL_MS 5u /* while a promotion waits for a learner or for a commit */

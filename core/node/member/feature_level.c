@@ -1,8 +1,8 @@
 #include "core/node/member/feature_level.h"
 
 #include "core/node/runtime/io_queue.h"
-#include "core/state/feature_gate.h"
-#include "core/state/feature_hold.h"
+#include "core/state/membership/feature_gate.h"
+#include "core/state/membership/feature_hold.h"
 
 /* Pause between two queries, with up to 100% jitter. All members poll until the level is raised. */
 #define REQUEST_MS 20000u

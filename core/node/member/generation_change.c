@@ -10,7 +10,7 @@
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/control_release.h"
+#include "core/state/membership/control_release.h"
 #include "core/wire/node_conditions.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "core/node/member/joining/join_tokens.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"
-#include "core/state/name_lists.h"
+#include "core/state/authorization/name_lists.h"
 
 void hm_name_list_requests_on_allow(struct hm_node *node, const struct hm_request *request)
 {

@@ -1,4 +1,4 @@
-/* The commands that set and list name lists (core/state/name_lists.h). */
+/* The commands that set and list name lists (core/state/authorization/name_lists.h). */
 #pragma once
 
 #include "core/node/runtime/node_struct.h"

@@ -13,7 +13,7 @@
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/node/runtime/trusted_nodes_internal.h"
-#include "core/state/authorization.h"
+#include "core/state/authorization/authorization.h"
 
 #define CHECK_INTERVAL_MS 1000u
 #define LISTED_WANTED     3u /* nodes of each role that a plain host wants in its list */

@@ -8,7 +8,7 @@
 #include "core/node/runtime/incoming_requests.h"
 #include "core/service/site_settings.h"
 #include "core/service/traffic_split.h"
-#include "core/state/declared_sites.h"
+#include "core/state/sites/declared_sites.h"
 
 #include <string.h>
 #include <strings.h>

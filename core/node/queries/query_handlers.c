@@ -19,7 +19,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/feature_hold.h"
+#include "core/state/membership/feature_hold.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/message.h"
 #include "core/wire/node_conditions.h"

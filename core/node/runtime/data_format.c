@@ -4,7 +4,7 @@
 #include "core/log/format_file.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/node_struct.h"
-#include "core/state/control_release.h"
+#include "core/state/membership/control_release.h"
 
 #include <string.h>
 

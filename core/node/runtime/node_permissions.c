@@ -6,9 +6,9 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/policy.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/authorization.h"
-#include "core/state/departures.h"
-#include "core/state/scopes.h"
+#include "core/state/authorization/authorization.h"
+#include "core/state/membership/departures.h"
+#include "core/state/view/scopes.h"
 #include "core/wire/role_request.h"
 
 #include <string.h>

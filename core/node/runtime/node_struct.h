@@ -17,7 +17,7 @@
 #include "core/push/lite_leases.h"
 #include "core/push/push_replication.h"
 #include "core/push/reconciliation.h"
-#include "core/state/feature_gate.h"
+#include "core/state/membership/feature_gate.h"
 
 /* Feed numbers, as used on the wire. */
 #define HM_FEED_MEMBERS 0u

@@ -1,7 +1,7 @@
 /* Finds peers among the members and voters that this node knows. */
 #include "core/node/runtime/peers.h"
 
-#include "core/state/feature_hold.h"
+#include "core/state/membership/feature_hold.h"
 #include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>

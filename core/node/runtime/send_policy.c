@@ -5,7 +5,7 @@
 #include "core/node/runtime/node_permissions.h"
 #include "core/node/runtime/policy.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/authorization.h"
+#include "core/state/authorization/authorization.h"
 
 /* A refusal contains no cluster data, so it may go to a lower rank than the row allows. */
 static bool may_receive_refusal(enum hm_policy_rank rank, const struct hm_message *message)

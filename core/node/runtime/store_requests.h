@@ -1,5 +1,5 @@
 /* The part of the store's protocol that a node uses without loading the store module. The module
- * includes only public headers, so modules/store/tests/test_request_numbers.c compares these
+ * includes only public headers, so modules/roles/store/tests/test_request_numbers.c compares these
  * numbers with the module's numbers at compile time. */
 #pragma once
 

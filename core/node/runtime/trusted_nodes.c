@@ -5,7 +5,7 @@
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes_internal.h"
-#include "core/state/authorization.h"
+#include "core/state/authorization/authorization.h"
 
 #include <sodium.h>
 #include <string.h>

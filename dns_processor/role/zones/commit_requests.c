@@ -1,8 +1,8 @@
 /* Handles `hivemind dns commit` in a DNS node: commits its settings of a zone, even if they have
  * not changed since they were read. A reload commits only what was changed, because another node
  * may have committed something newer. */
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/role/subsystems.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 static bool is_committed(const struct hm_dns *dns, const struct hm_dns_configured_zone *zone)
 {

@@ -1,9 +1,9 @@
 /* Handles `hivemind dns zones` and `hivemind dns forget` in a DNS node. */
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_settings.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 #include <hivemind/dns_requests.h>
 

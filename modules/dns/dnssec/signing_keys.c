@@ -1,6 +1,6 @@
 /* DNSSEC: creates, renews and replaces the keys of signed zones, in the steps of
  * rollover_stages.h, which are committed. */
-#include "modules/lib/common/clock_check.h"
+#include "core/role_support/clock_check.h"
 
 #include "core/wire/legacy_phrases.h"
 #include "dns_processor/adapter/catalog_sync.h"

@@ -1,8 +1,8 @@
 /* Handles `hivemind dns export` on a DNS node: sends the committed zone one page at a time. */
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "modules/dns/secondary/secondary_zones.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 #include <hivemind/codec.h>
 

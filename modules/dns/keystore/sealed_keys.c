@@ -1,8 +1,8 @@
 #include "modules/dns/keystore/sealed_keys.h"
 
+#include "core/role_support/shared_secret.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/role/subsystems.h"
-#include "modules/lib/common/shared_secret.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 #include <sodium.h>
 

@@ -9,6 +9,7 @@
 #include "core/base/hash_index.h"
 #include "core/base/random.h"
 #include "dns_processor/dnssec/nsec3.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/role/listen_addresses.h"
 #include "dns_processor/role/peers.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
@@ -17,7 +18,6 @@
 #include "modules/dns/secondary/received_zone.h"
 #include "modules/dns/secondary/secondary_zone_files.h"
 #include "modules/dns/secondary/zone_refresh.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 #include <hivemind/codec.h>
 #include <hivemind/system.h>

@@ -8,6 +8,7 @@
  * A secondary ignores a serial that is lower than its own. When the zone's serial may have gone
  * backward, each secondary that acknowledges a NOTIFY is therefore asked once for its serial. */
 #include "core/base/memory.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/records/ldns_records.h"
 #include "dns_processor/role/peers.h"
 #include "dns_processor/role/subsystems.h"
@@ -17,7 +18,6 @@
 #include "dns_processor/wire/tsig.h"
 #include "modules/dns/keystore/sealed_keys.h"
 #include "modules/dns/transfer/outgoing_transfers.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 #include <sys/random.h>
 #include <sys/socket.h>

@@ -2,8 +2,8 @@
  * read from files, because other users can see the arguments of a program. */
 #include "modules/dns/tsig/key_commands.h"
 #include "dns_processor/commands/commands.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/wire/tsig.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 #include <errno.h>
 #include <sodium.h>

@@ -1,11 +1,11 @@
 /* Handles `hivemind dns key` on a DNS node: adds and removes TSIG keys, and updates the key
  * table of the server threads. */
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/wire/tsig.h"
 #include "dns_processor/wire/tsig_keys.h"
 #include "modules/dns/keystore/sealed_keys.h"
 #include "modules/dns/tsig/key_users.h"
-#include "modules/lib/dns_protocol/messages.h"
 
 #include <sodium.h>
 #include <string.h>

@@ -14,7 +14,7 @@ import textwrap
 import pytest
 
 from cluster import BUILD, ENVIRONMENT, Cluster, free_ports, hivemind, until
-from paths import ROOT
+from paths import ROOT, find_modules
 
 SHELLS = {
     "bash": (["bash", "--norc", "--noprofile", "-i"], "source %s/hivemind.bash"),
@@ -74,7 +74,8 @@ def test_documented_limits_match_the_source():
         for path in [*(ROOT / folder).rglob("*.[ch]"), *(ROOT / folder).rglob("*.def")]:
             text = re.sub(r"/\*.*?\*/|\\\n", "", path.read_text(), flags=re.S)
             defined.update(re.findall(r"^#define +(\w+_MAX|\w+_WINDOW) +(.+)", text, re.M))
-    pages = "".join(path.read_text() for path in [ROOT / "docs/reference/limits.md", *ROOT.glob("modules/*/README.md")])
+    readmes = [folder / "README.md" for folder in find_modules().values()]
+    pages = "".join(path.read_text() for path in [ROOT / "docs/reference/limits.md", *readmes])
     units = {"": 1, " KiB": 1 << 10, " MiB": 1 << 20}
     rows = re.findall(r"^\| .* \| ([\d,]+)( [KM]iB|) \| .* \| `(\w+)` \|$", pages, re.M)
     assert len(rows) > 40, rows
@@ -114,7 +115,7 @@ def test_the_first_help_is_short_and_grouped_by_task():
     assert "`hivemind help topics`" in text and "three-node-cluster" not in text, text
     sections = [re.findall(r"^  (\S+)", section, re.M) for section in text.split("\n\n")[1:-1]]
     assert sections[0][0] == "init" and {"announce", "site"} <= set(sections[1]) and "doctor" in sections[2], sections
-    assert set(sections[-1]) <= {"dc", "http", "names", "store", "vip"}, "add a new command to a section in core/cli/main.c"
+    assert set(sections[-1]) <= {"dc", "http", "names", "store", "vip"}, "add a new command to a section in core/programs/hivemind/main.c"
 
 
 def test_aliases_are_documented_without_a_line_in_the_help():
@@ -197,7 +198,7 @@ def test_generated_references_are_help_topics():
 @pytest.mark.needs("nginx_module")
 def test_the_committed_references_are_current():
     assembler = runpy.run_path(ROOT / "docs/assemble_manual.py")
-    if any(not (BUILD / "docs/help/modules" / f"{readme.parent.name}.md").exists() for readme in ROOT.glob("modules/*/README.md")):
+    if any(not (BUILD / "docs/help/modules" / f"{name}.md").exists() for name in find_modules()):
         pytest.skip("the build omits modules")
     stale = [name for name in assembler["REFERENCES"]
              if assembler["read_reference"](BUILD / "docs/help", name) != (ROOT / "docs" / name).read_text()]

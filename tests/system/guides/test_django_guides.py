@@ -1,5 +1,5 @@
 """Follows the guides for health checks and sites with Django, which answers only for the names in ALLOWED_HOSTS.
-modules/containers/tests/test_container_engines.py follows the guide for containers."""
+modules/extensions/containers/tests/test_container_engines.py follows the guide for containers."""
 
 import re
 import signal

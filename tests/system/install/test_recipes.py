@@ -560,7 +560,7 @@ def check_ansible_rotation(recipe, hosts, deployment):
 def pack_programs(path):
     """As `./build.sh tarball` does, without what a container does not need."""
     with tarfile.open(path, "w:gz") as archive:
-        for program in ("modules/static_binary/hivemind-static", "core/lite/hivemind-lite"):
+        for program in ("modules/static_binary/hivemind-static", "core/programs/lite/hivemind-lite"):
             name = pathlib.Path(program).name.removesuffix("-static")
             archive.add(machine.BUILD / program, f"hivemind-0.7.0-linux-x86_64/bin/{name}")
 
@@ -668,7 +668,7 @@ def test_cluster_key_rotation_causes_no_outage():
             for path in "/root/new-keys/cluster.key", "/root/new-keys/root.key":
                 host.write(path, one.read(path))
             host.run("chmod 600 /root/new-keys/*")
-        three.put(machine.BUILD / "core/lite/hivemind-lite", "/usr/bin/hivemind-lite")
+        three.put(machine.BUILD / "core/programs/lite/hivemind-lite", "/usr/bin/hivemind-lite")
         three.write("/etc/systemd/system/hivemind-lite.service",
                     "[Service]\nExecStart=/usr/bin/hivemind-lite --join 10.9.0.1 --name device --service video:8080\n")
         one.run("hivemind allow --all lite")

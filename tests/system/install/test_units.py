@@ -30,7 +30,7 @@ COMMANDS = {
 
 
 def request_check(host, name, address, port, command):
-    """What somebody who has taken over the node may say to hivemind-checks (modules/host/health_checks/check_run.h): the answer."""
+    """What somebody who has taken over the node may say to hivemind-checks (modules/roles/host/health_checks/check_run.h): the answer."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as node:
         node.connect(f"/proc/{host.init}/root/run/hivemind-checks.hivemind")
         node.send(struct.pack("=B64sxB16sxH4097sx", len(name), name.encode(), 4, socket.inet_aton(address), port,

@@ -593,7 +593,7 @@ def test_the_daily_backup_handles_foreign_clusters_and_disk_faults():
 
         def save(directory, id, words="save", **more):
             env = {"PATH": f"{here}/bin:{os.environ['PATH']}", "COPY_TO": directory, "CLUSTER": id, **more}
-            script = f"mount --bind {here}/var /var; mount --bind {here}/srv /srv; exec sh {ROOT}/modules/setup/backup.sh {words}"
+            script = f"mount --bind {here}/var /var; mount --bind {here}/srv /srv; exec sh {ROOT}/modules/commands/setup/backup.sh {words}"
             return subprocess.run(["unshare", "--mount", "sh", "-ec", script], env=env, text=True, capture_output=True,
                                   check=False).stderr
 

@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 
 from cluster import BUILD, Cluster, free_ports, hivemind, until
-from paths import ROOT
+from paths import ROOT, find_modules
 
 
 def run(tree, *command):
@@ -45,12 +45,13 @@ def deleted(tree, name, parent="modules"):
     original = listing.read_text()
     shortened, count = re.subn(rf"^  '{name}': \[.*\n", "", original, flags=re.M)
     assert count == 1, f"{parent}/meson.build has {count} lines for {name}"
-    folder = (tree / parent / name).rename(tree.parent / name)
+    home = find_modules(tree)[name] if parent == "modules" else tree / parent / name
+    folder = home.rename(tree.parent / name)
     listing.write_text(shortened)
     try:
         yield folder
     finally:
-        folder.rename(tree / parent / name)
+        folder.rename(home)
         listing.write_text(original)
 
 

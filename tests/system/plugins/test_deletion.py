@@ -20,7 +20,7 @@ OPTIONAL_MODULES = ["autoscaler", "consul", "containers", "dc", "names", "store"
 
 def find_dependents(tree, folder):
     """Returns the files that include or import a file of the deleted folder. The build misses fuzzers and scripts."""
-    uses = [rf'#include "modules/{folder.name}/', *(rf"(from|import) {script.stem}\b" for script in folder.glob("tests/*.py"))]
+    uses = [rf'#include "modules/\w+/{folder.name}/', *(rf"(from|import) {script.stem}\b" for script in folder.glob("tests/*.py"))]
     pattern = re.compile(rf"^\s*({'|'.join(uses)})", re.M)
     return [str(path.relative_to(tree)) for top in tree.iterdir() if top.name != "build" for path in top.rglob("*")
             if path.suffix in (".c", ".h", ".py") and pattern.search(path.read_text())]
@@ -30,7 +30,7 @@ def check_deletion(names, target):
     tree = scratch_tree()
     for name in names:
         with deleted(tree, name) as folder:
-            assert not (dependents := find_dependents(tree, folder)), f"these files need modules/{name}: {dependents}"
+            assert not (dependents := find_dependents(tree, folder)), f"these files need the module {name}: {dependents}"
     with contextlib.ExitStack() as stack:
         for name in names:
             stack.enter_context(deleted(tree, name))

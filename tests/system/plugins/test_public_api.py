@@ -10,7 +10,7 @@ import tempfile
 import pytest
 
 from cluster import BUILD
-from paths import ROOT
+from paths import ROOT, find_modules
 from plugin_builds import FLAGS, find_private_symbols, install_headers, read_introspection
 
 PLUGINS = ["autoscaler", "dc", "store", "vip"]
@@ -26,7 +26,8 @@ def find_violations(name, target):
     with tempfile.TemporaryDirectory() as directory:
         stage = pathlib.Path(directory)
         install_headers(stage)
-        shutil.copytree(ROOT / "modules" / name, stage / "modules" / name, ignore=shutil.ignore_patterns("tests"))
+        folder = find_modules()[name]
+        shutil.copytree(folder, stage / folder.relative_to(ROOT), ignore=shutil.ignore_patterns("tests"))
         # A source outside the plugin's folder is missing in the copy, which is a compile error.
         sources = [pathlib.Path(source).resolve().relative_to(ROOT)
                    for group in target["target_sources"] for source in group.get("sources", [])]

@@ -18,13 +18,13 @@ def read_layouts():
     """{number of a message, or name of a struct: [(macro, type, most items)]}"""
     layouts = {}
     modules = ROOT / "modules"
-    tables = "".join(path.read_text() for path in (ROOT / "core/wire/messages.def", *sorted(modules.glob("*/messages.def"))))
+    tables = "".join(path.read_text() for path in (ROOT / "core/wire/messages.def", *sorted(modules.glob("*/*/messages.def"))))
     for macro, first, limit in re.findall(r"HM_(STRUCT|MESSAGE|CODEC_MESSAGE|FIELD|NEST|LIST)\((\w+), (?:\w+, (\d+),)?", tables):
         if macro in ("STRUCT", "MESSAGE", "CODEC_MESSAGE"):
             fields = layouts[int(first) if first.isdigit() else first] = []
         elif layouts:
             fields.append((macro, first, int(limit or 0)))
-    for header in modules.glob("*/messages.h"):  # the modules that tag their messages
+    for header in modules.glob("*/*/messages.h"):  # the modules that tag their messages
         layouts |= {int(tag): layouts[name] for tag, name in re.findall(r"\bX\((\d+), (\w+)\)", header.read_text())}
     return layouts
 

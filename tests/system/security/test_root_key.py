@@ -123,7 +123,7 @@ def run_daily_backup(node, destination):
     script = (f"mount --bind {node.dir}/var /var; mount --bind {node.data.parent} /var/lib/hivemind; "
               f"mount -t tmpfs none /srv; mkdir /srv/packages; "
               f"mount -t tmpfs none /run; mkdir /run/hivemind; ln -s {node.socket} /run/hivemind; "
-              f"exec sh {ROOT}/modules/setup/backup.sh save")
+              f"exec sh {ROOT}/modules/commands/setup/backup.sh save")
     environment = {**ENVIRONMENT, "COPY_TO": str(destination), "PATH": f"{HIVEMIND.parent}:{ENVIRONMENT['PATH']}"}
     result = subprocess.run(["unshare", "--mount", "sh", "-ec", script], env=environment, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result

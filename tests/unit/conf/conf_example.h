@@ -4,7 +4,7 @@
 
 #include "core/conf/node_settings.h"
 #include "core/conf/parser.h"
-#include "modules/host/settings.h"
+#include "modules/roles/host/settings.h"
 
 #define EXAMPLE_SCHEMA(rows, text)                                      \
     {                                                                   \

@@ -6,10 +6,10 @@
 #include "core/private_api/availability_calls.h"
 #include "core/wire/message.h"
 #include "dns_processor/adapter/catalog_sync.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/server/socket.h"
 #include "dns_processor/settings/zone_settings.h"
-#include "modules/lib/dns_protocol/messages.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/test.h"
 

@@ -1,9 +1,9 @@
 /* Tests a server without plugins, in a cluster whose other servers use them.
  * tests/system/plugins/test_dns_deletion.py builds such a server. */
 #include "dns_processor/plugins.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/settings/zone_options.h"
-#include "modules/lib/dns_protocol/messages.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/dns/dns_test_zone.h"
 

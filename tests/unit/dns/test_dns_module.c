@@ -1,13 +1,13 @@
 /* Tests the dns role through the module interface: YAML settings, changes and UDP responses. */
 #include "core/base/memory.h"
+#include "core/role_support/clock_check.h"
 #include "core/wire/message.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/transfer_states.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/settings/server_settings.h"
 #include "dns_processor/settings/zone_options.h"
-#include "modules/lib/common/clock_check.h"
-#include "modules/lib/dns_protocol/messages.h"
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/test.h"
 

@@ -1,4 +1,5 @@
 /* Tests static records and zone options. */
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/records/ldns_records.h"
 #include "dns_processor/records/record_printer.h"
 #include "dns_processor/records/record_summary.h"
@@ -7,7 +8,6 @@
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/settings/zone_options.h"
 #include "modules/dns/enabled_plugins.h"
-#include "modules/lib/dns_protocol/messages.h"
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/dns/dns_test_zone.h"
 #include "tests/unit/test.h"

@@ -1,8 +1,8 @@
 /* Tests how dns nodes record which servers serve a zone, and the deletion of unserved zones. */
 #include "core/base/random.h"
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/role/machine_addresses.h"
 #include "dns_processor/role/zones/zone_servers.h"
-#include "modules/lib/dns_protocol/messages.h"
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/test.h"
 

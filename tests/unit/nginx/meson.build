@@ -9,7 +9,4 @@ unit_tests += [
   ['ngx_selection', files('test_ngx_selection.c'), [ngx_table, base]],
   ['ngx_sessions', files('test_ngx_sessions.c'), [ngx_table, base]],
   ['ngx_table', files('test_ngx_table.c'), [ngx_table, base]],
-  ['traffic_limits', files('test_traffic_limits.c', '../../../modules/control/traffic_figures/traffic_json.c', '../../../modules/control/traffic_figures/traffic_sums.c',
-    '../../../ngx_hivemind/node/traffic_report.c'), [ngx_table, jansson]],
-  ['traffic_sums', files('test_traffic_sums.c', '../../../modules/control/traffic_figures/traffic_sums.c'), [base]],
 ]

@@ -2,7 +2,7 @@
 #include "core/node/catalog/outages.h"
 #include "ngx_hivemind/routing/route_builder.h"
 #include "ngx_hivemind/routing/site_rules.h"
-#include "tests/unit/state/site_world.h"
+#include "tests/unit/state/sites/site_world.h"
 
 /* An nginx node that follows the events of a state machine. */
 struct proxy {

@@ -2,7 +2,7 @@
 #include "core/base/memory.h"
 #include "core/node/catalog/service_index.h"
 #include "core/service/availability.h"
-#include "core/state/declared_sites.h"
+#include "core/state/sites/declared_sites.h"
 #include "ngx_hivemind/routing/route_builder.h"
 #include "ngx_hivemind/routing/site_rules.h"
 #include "tests/unit/nginx/ngx_table.h"

@@ -1,6 +1,6 @@
 #include "tests/unit/node/consumer_world.h"
 
-#include "core/state/authorization.h"
+#include "core/state/authorization/authorization.h"
 
 /* The call number by which a consumer checks for a control node with a quorum (initial_sync.c). */
 #define QUORUM_PROBE_CALL UINT64_MAX

@@ -58,11 +58,11 @@ if get_option('b_sanitize') == 'none'
     '../../../core/node/control/member_removal.c',
     '../../../core/node/control/proposals.c',
     '../../../core/node/cluster_repair/moved_voters.c',
-    '../../../core/state/admission_rules.c',
-    '../../../core/state/authorization.c',
-    '../../../core/state/authorization_rules.c',
-    '../../../core/state/lite_request_rules.c',
-    '../../../core/state/revoke_rules.c',
+    '../../../core/state/authorization/admission_rules.c',
+    '../../../core/state/authorization/authorization.c',
+    '../../../core/state/authorization/authorization_rules.c',
+    '../../../core/state/membership/lite_request_rules.c',
+    '../../../core/state/authorization/revoke_rules.c',
   )), c_args: '-DHM_PLANTED', dependencies: [node, cmocka], build_by_default: false)
   foreach source, bugs : {
     'test_node_consumer.c': {
@@ -83,7 +83,7 @@ if get_option('b_sanitize') == 'none'
     'test_secure_views.c': {
       'report_of_any_address': 'test_a_report_applies_only_to_the_address_in_the_log',
     },
-    '../state/test_state_admission.c': {
+    '../state/authorization/test_state_admission.c': {
       'revocation_keeps_token': 'test_revocation_is_final_and_frees_the_name',
       'token_renames_key': 'test_a_name_is_bound_to_one_key_and_one_member',
       'new_key_forgets_roles': 'test_a_new_key_does_not_avoid_the_rotation_of_secrets',

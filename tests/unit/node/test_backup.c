@@ -7,7 +7,7 @@
 #include "core/node/log_management/named_logs.h"
 #include "core/node/runtime/module_internal.h"
 #include "core/node/runtime/node_struct.h"
-#include "core/state/feature_hold.h"
+#include "core/state/membership/feature_hold.h"
 #include "tests/authorized_joins.h"
 #include "tests/node_inside.h"
 #include "tests/test_keys.h"

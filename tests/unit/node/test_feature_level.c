@@ -1,8 +1,8 @@
 /* Tests that hosts learn the committed feature level, and that errors name its release. */
 #include "core/base/release.h"
 #include "core/node/member/feature_level.h"
-#include "core/state/feature_gate.h"
-#include "core/state/feature_hold.h"
+#include "core/state/membership/feature_gate.h"
+#include "core/state/membership/feature_hold.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 

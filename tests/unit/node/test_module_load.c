@@ -1,5 +1,5 @@
 /* Tests loading the modules as shared objects, as the daemon does. MODULES is their directory. */
-#include "core/cli/framework/cli.h"
+#include "core/programs/hivemind/framework/cli.h"
 #include "tests/unit/module_fixture.h"
 #include "tests/unit/test.h"
 

@@ -8,7 +8,7 @@
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/module_internal.h"
 #include "core/node/runtime/node_struct.h"
-#include "core/state/authorization.h"
+#include "core/state/authorization/authorization.h"
 #include "core/state/state.h"
 #include "core/wire/limits.h"
 #include "tests/test_keys.h"

@@ -5,7 +5,7 @@
 #include "core/node/runtime/node_permissions.h"
 #include "core/node/runtime/trusted_nodes_internal.h"
 #include "core/wire/message.h"
-#include "modules/lib/dns_protocol/messages.h"
+#include "dns_processor/protocol/messages.h"
 #include "tests/unit/secure_world.h"
 
 #include <hivemind/dns_requests.h>

@@ -2,7 +2,7 @@
 #include "core/node/host/local_services.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/private_api/host_calls.h"
-#include "core/state/name_lists.h"
+#include "core/state/authorization/name_lists.h"
 #include "tests/unit/secure_world.h"
 
 static void allow_names(struct cluster *cluster, size_t via, const char *names)

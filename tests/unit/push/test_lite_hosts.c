@@ -1,8 +1,8 @@
 /* Tests lite clients together with their lease holders and the state machine, in virtual time, over
  * a network that drops and duplicates messages. Pushes reach all lease holders after a delay, which
  * models reconciliation. Each lease holder receives events in order. */
-#include "core/lite/lease.h"
 #include "core/log/replica.h"
+#include "core/programs/lite/lease.h"
 #include "core/push/lite_leases.h"
 #include "core/service/host_config.h"
 #include "core/state/state.h"

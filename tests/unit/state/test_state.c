@@ -2,7 +2,7 @@
  * snapshots are complete. */
 #include "core/base/memory.h"
 #include "core/log/replica.h"
-#include "core/state/outage_records.h"
+#include "core/state/outages/outage_records.h"
 #include "core/state/state.h"
 #include "tests/unit/state/state_fixture.h"
 #include "tests/unit/test.h"

@@ -2,7 +2,7 @@
 
 #include "core/base/words.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/authorization.h"
+#include "core/state/authorization/authorization.h"
 #include "core/wire/node_conditions.h"
 
 unsigned hm_join_advice_append_token(const struct hm_node *node, bool needs_new_key,

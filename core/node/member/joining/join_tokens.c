@@ -4,8 +4,8 @@
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/outgoing_requests.h"
-#include "core/state/authorization.h"
-#include "core/state/join_token_rules.h"
+#include "core/state/authorization/authorization.h"
+#include "core/state/authorization/join_token_rules.h"
 
 #define ENROLL_MS        4000u /* the joining machine waits a few seconds longer */
 #define REFUSAL_EVERY_MS 60000u

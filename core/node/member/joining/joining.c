@@ -20,7 +20,7 @@
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/roles.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/control_release.h"
+#include "core/state/membership/control_release.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/limits.h"
 #include "core/wire/node_conditions.h"

@@ -1,7 +1,7 @@
 /* Tests the commit of zone files in a simulated node. */
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/settings/zone_options.h"
-#include "modules/lib/dns_protocol/messages.h"
 #include "tests/unit/dns/dns_test_zone.h"
 
 #include <stdio.h>

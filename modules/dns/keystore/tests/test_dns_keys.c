@@ -1,7 +1,7 @@
 /* Tests TSIG keys and the secret that encrypts them, on one dns node. Other nodes are simulated. */
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/wire/tsig.h"
 #include "modules/dns/keystore/sealed_keys.h"
-#include "modules/lib/dns_protocol/messages.h"
 #include "tests/unit/crypto/vectors.h"
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/test.h"

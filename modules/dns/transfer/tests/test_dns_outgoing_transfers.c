@@ -1,8 +1,8 @@
 /* Tests transfer slots and NOTIFY in a simulated node. */
+#include "dns_processor/protocol/messages.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/settings/zone_options.h"
-#include "modules/lib/dns_protocol/messages.h"
 #include "tests/unit/dns/dns_test_zone.h"
 
 /* A slow secondary cannot use up all transfer slots. */

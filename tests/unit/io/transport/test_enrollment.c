@@ -2,7 +2,7 @@
  * requests get a reply, the limits, and the cost of a flood. */
 #include "core/crypto/enroll_frames.h"
 #include "core/io/transport/transport_internal.h"
-#include "modules/setup/enroll_client.h"
+#include "modules/commands/setup/enroll_client.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>

@@ -1,4 +1,0 @@
-jansson = dependency('jansson', version: '>=2.13')
-output_lib = static_library('hm_output', 'change_effect.c', 'command_columns.c', 'column_printer.c', 'event_hosts.c', 'event_descriptions.c', 'json.c', 'json_printer.c', 'metrics_json.c', 'problem_list.c', 'request_builder.c', 'service_errors.c', 'settings_schema.c', 'text_table.c',
-  dependencies: [state, service, conf, jansson])
-output = declare_dependency(link_with: output_lib, dependencies: [state, service, conf, jansson])

@@ -1,0 +1,206 @@
+/* The commands of core/programs/hivemind/output/operations.def, which are also routes of the HTTP
+ * API. */
+#include "core/programs/hivemind/commands/services/declared_services.h"
+#include "core/programs/hivemind/commands/services/health_wait.h"
+#include "core/programs/hivemind/commands/services/propagation_output.h"
+#include "core/programs/hivemind/output/request_builder.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* ---- building the request ---- */
+
+/* Parses an argument or an option's value. An invalid value exits with a usage error. */
+static struct hm_conf_node read_parameter(const struct hm_conf_key *key, const char *text,
+                                          struct argp_state *state)
+{
+    struct hm_conf_node value = {.text = text, .integer = true};
+    struct hm_bytes bytes = hm_bytes_of_text(text);
+    if (key->type == HM_CONF_SERVICE) {
+        hm_option_service(state, text);
+    } else if (key->type == HM_CONF_LABEL) {
+        hm_option_name(state, text, key->name);
+    } else if (key->type == HM_CONF_INTEGER) {
+        value.integer = (int64_t)hm_option_number(state, text, key->name, (uint64_t)key->min,
+                                                  (uint64_t)key->max);
+    } else if (key->type == HM_CONF_IP && !hm_addr_parse(text, 0, &value.addr)) {
+        argp_error(state, "--%s: '%s' is not a valid IP address", key->name, text);
+    } else if (key->type == HM_CONF_TEXT &&
+               ((int64_t)bytes.size < key->min || (int64_t)bytes.size > key->max ||
+                !hm_utf8_is_plain(bytes))) {
+        argp_error(state, "%s must be %lld to %lld bytes of UTF-8 without control characters",
+                   key->name, (long long)key->min, (long long)key->max);
+    }
+    return value;
+}
+
+void hm_operation_read_parameters(struct hm_invocation *invocation, struct argp_state *state)
+{
+    const struct hm_operation *operation = invocation->command->operation;
+    const struct argp_option *option = invocation->command->options;
+    const char *const *word = invocation->words;
+    struct hm_message *request = invocation->own;
+    *request = operation->question;
+    for (const struct hm_conf_key *key = operation->parameters; key->name; key++) {
+        bool is_option = option->name && strcmp(option->name, key->name) == 0;
+        const char *text = is_option ? hm_invocation_option(invocation, (option++)->key) : *word++;
+        if (text) {
+            struct hm_conf_node value = read_parameter(key, text, state);
+            bool taken = hm_request_builder_set(request, key->name, &value);
+            HM_ASSERT(taken);
+        } else if (key->required) {
+            hm_refuse_arguments(invocation->command, state, NULL);
+        }
+    }
+    if (option->key == HM_KEY_WAIT_HEALTHY) {
+        hm_health_wait_check_option(invocation, state);
+    }
+}
+
+/* ---- sending the request and printing the response ---- */
+
+static int send_operation(struct hm_invocation *invocation, struct hm_message *reply)
+{
+    return hm_client_answer(&invocation->client, invocation->own, 0,
+                            invocation->command->operation->answer, reply);
+}
+
+static int run_members(struct hm_invocation *invocation)
+{
+    struct hm_message reply;
+    int code = send_operation(invocation, &reply);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    hm_print_reply(invocation, &reply);
+    if (reply.members_reply.reason.size && !invocation->options.json) {
+        fflush(stdout); /* the warning follows the table */
+        hm_print_error("warning: %.*s. To list all members, add --all",
+                       HM_TEXT(reply.members_reply.reason));
+    }
+    return EXIT_OK;
+}
+
+static const char *describe_selection(const struct hm_change_instance *requested)
+{
+    return requested->service.size ? requested->service.text : "all services";
+}
+
+static int run_drain(struct hm_invocation *invocation)
+{
+    struct hm_message *request = invocation->own;
+    struct hm_change_instance *requested = &request->change_instance;
+    requested->timeout_ms = invocation->options.timeout_ms;
+    HM_LOCAL(hm_change_effect, effect);
+    hm_change_effect_begin(&effect, &invocation->client, &requested->service);
+    return hm_change_request(invocation, request, &effect, describe_selection(requested),
+                             " drained,");
+}
+
+static int run_undrain(struct hm_invocation *invocation)
+{
+    struct hm_message *request = invocation->own;
+    struct hm_message reply;
+    request->change_instance.timeout_ms = invocation->options.timeout_ms;
+    HM_LOCAL(hm_change_effect, effect);
+    hm_change_effect_begin(&effect, &invocation->client, &request->change_instance.service);
+    int code = hm_change_send(invocation, request, &reply);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    return hm_health_wait_and_print(invocation, request, &reply, &effect,
+                                    describe_selection(&request->change_instance), " undrained,");
+}
+
+static int run_withdraw(struct hm_invocation *invocation)
+{
+    struct hm_message *request = invocation->own;
+    struct hm_change_instance *requested = &request->change_instance;
+    int code;
+    requested->timeout_ms = invocation->options.timeout_ms;
+    HM_LOCAL(hm_change_effect, effect);
+    hm_change_effect_begin(&effect, &invocation->client, &requested->service);
+    if (requested->address.family ||
+        !hm_undeclare_service(invocation, &requested->service, requested->port, &code)) {
+        return hm_change_request(invocation, request, &effect, requested->service.text,
+                                 " withdrawn,");
+    }
+    invocation->client.silent_status = HM_NOT_FOUND; /* the service may have no other instance */
+    if (code == EXIT_OK) {
+        code =
+            hm_change_request(invocation, request, &effect, requested->service.text, " withdrawn,");
+    }
+    if (code != EXIT_NOT_FOUND) {
+        return code;
+    }
+    const struct hm_message reply = HM_MSG(change_report);
+    hm_change_effect_measure(&effect, &invocation->client, request, &reply.change_report);
+    if (invocation->options.json) {
+        hm_change_print_json(&reply, &effect);
+    } else {
+        printf("%s withdrawn\n", requested->service.text);
+    }
+    hm_change_effect_warn(&effect);
+    return EXIT_OK;
+}
+
+static void print_summary(const struct hm_control_reply *reply)
+{
+    const struct hm_control_node *leader =
+        HM_FIND(reply->nodes, reply->nodes_count, node, node->leads && node->name.size);
+    printf("%.*s\n", HM_TEXT(reply->verdict));
+    printf("  leader    %s in Raft term %llu\n", leader ? leader->name.text : "none",
+           (unsigned long long)reply->term);
+    printf("  epoch     %llu, event %llu\n", (unsigned long long)reply->epoch,
+           (unsigned long long)reply->index);
+    printf("  log       on %s: last %llu, committed %llu, applied %llu, snapshot %llu\n",
+           reply->reporter.text, (unsigned long long)reply->last, (unsigned long long)reply->commit,
+           (unsigned long long)reply->applied, (unsigned long long)reply->snapshot);
+    printf("  disk      on %s: %.*s, journal %llu KiB, sync p50 %llu us, p99 %llu us\n"
+           "\n",
+           reply->reporter.text, HM_TEXT(reply->disk),
+           (unsigned long long)reply->journal_bytes / 1024, (unsigned long long)reply->sync_p50_us,
+           (unsigned long long)reply->sync_p99_us);
+}
+
+static int run_control_status(struct hm_invocation *invocation)
+{
+    struct hm_message reply;
+    int code = send_operation(invocation, &reply);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    if (!invocation->options.json) {
+        print_summary(&reply.control_reply);
+    }
+    hm_print_reply(invocation, &reply);
+    return hm_status_exit_code((enum hm_status)reply.control_reply.status);
+}
+
+/* ---- the commands ---- */
+
+/* clang-format off */
+#define HM_OPERATION(operation, request_message, reply_kind, ...)                                               \
+    static const struct argp_option operation##_options[] = {__VA_ARGS__ {0}};
+#define HM_ARGUMENT(...)
+#define HM_OPTION(name, short_name, value, type, help, ...) {#name, short_name, value, 0, help, 0},
+#define HM_COMMAND_OPTION(option) option,
+#define HM_QUERY(...)
+#define HM_COMMAND(...)
+#define HM_ROUTE(...)
+#include "core/programs/hivemind/output/operations.def"
+
+#define HM_OPERATION(operation, request_message, reply_kind, ...)                                               \
+    static const struct hm_operation operation##_operation = {                                    \
+        request_message, HM_MSG_##reply_kind, (const struct hm_conf_key[]){__VA_ARGS__ {0}}};
+#define HM_ARGUMENT(name, type, help, ...) {#name, HM_CONF_##type, HM_CONF_ONE, help, __VA_ARGS__},
+#define HM_OPTION(name, short_name, value, type, help, ...) HM_ARGUMENT(name, type, help, __VA_ARGS__)
+#define HM_QUERY(...)
+#define HM_COMMAND(operation_, name_, words_, example_, run_, help_, doc_)                         \
+    const struct hm_command hm_command_##operation_ = {                                           \
+        .name = name_, .words = words_, .example = example_, .help = help_, .doc = doc_,          \
+        .options = operation_##_options, .operation = &operation_##_operation,                    \
+        .context_bytes = sizeof(struct hm_message), .check = hm_operation_read_parameters, .run = run_};
+#define HM_ROUTE(...)
+#include "core/programs/hivemind/output/operations.def"
+/* clang-format on */

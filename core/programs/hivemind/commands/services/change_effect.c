@@ -1,0 +1,54 @@
+#include "core/programs/hivemind/commands/services/change_effect.h"
+
+#include <poll.h>
+#include <stdio.h>
+
+/* Limits how long an unreachable control plane delays a change. */
+#define QUERY_MS 2000u
+
+static enum hm_message_kind reply_kind_of(const struct hm_message *query)
+{
+    if (query->kind == HM_MSG_role_call) {
+        return HM_MSG_answer;
+    }
+    return query->kind == HM_MSG_instances_page_query ? HM_MSG_instances_page
+                                                      : HM_MSG_instances_reply;
+}
+
+static void run_queries(struct hm_change_effect *effect, struct hm_client *client)
+{
+    struct hm_message query;
+    while (hm_change_effect_next_query(effect, &query)) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_message reply;
+        (void)poll(NULL, 0, (int)effect->pause_ms);
+        if (hm_control_request(&client->control, &query, hm_min(client->timeout_ms, QUERY_MS),
+                               reply_kind_of(&query), &arena, &reply) != HM_OK) {
+            reply.kind = HM_MSG_NONE;
+        }
+        hm_change_effect_accept(effect, &reply);
+    }
+}
+
+void hm_change_effect_begin(struct hm_change_effect *effect, struct hm_client *client,
+                            const struct hm_name *service)
+{
+    hm_change_effect_start_before(effect, service);
+    run_queries(effect, client);
+}
+
+void hm_change_effect_measure(struct hm_change_effect *effect, struct hm_client *client,
+                              const struct hm_message *request,
+                              const struct hm_change_report *report)
+{
+    hm_change_effect_start_after(effect, request, report);
+    run_queries(effect, client);
+}
+
+void hm_change_effect_warn(const struct hm_change_effect *effect)
+{
+    fflush(stdout); /* the warnings follow the report */
+    for (struct hm_bytes text = hm_buf_view(&effect->warnings), line; hm_text_line(&text, &line);) {
+        hm_print_error("warning: %.*s", HM_TEXT(line));
+    }
+}

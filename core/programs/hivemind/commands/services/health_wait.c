@@ -1,0 +1,256 @@
+#include "core/programs/hivemind/commands/services/health_wait.h"
+
+#include "core/io/os/interface_addresses.h"
+#include "core/io/os/socket.h"
+#include "core/programs/hivemind/commands/services/propagation_output.h"
+#include "core/programs/hivemind/local_system/port_owner.h"
+#include "core/service/availability_text.h"
+#include "core/service/tags.h"
+
+#include <hivemind/system.h>
+
+#include <poll.h>
+
+#define WAIT_MS_DEFAULT 60000u
+#define POLL_MS         250
+#define LOSS_POLL_MS    1000
+#define CONNECT_MS      1000
+
+void hm_health_wait_check_option(const struct hm_invocation *invocation, struct argp_state *state)
+{
+    const char *time = hm_invocation_option(invocation, HM_KEY_WAIT_HEALTHY);
+    if (time && *time) {
+        (void)hm_option_duration(state, time, "--wait-healthy");
+    }
+}
+
+static bool accepts_connections(const struct hm_addr *addr)
+{
+    HM_AUTO_CLOSE int fd = hm_socket_connect(addr, SOCK_STREAM);
+    struct pollfd connection = {.fd = fd, .events = POLLOUT};
+    return fd >= 0 && poll(&connection, 1, CONNECT_MS) == 1 && !(connection.revents & POLLERR);
+}
+
+/* An instance of unknown health is served even if its application has never started, and a check
+ * may test another port, so the instance's port is tested here. A port without a local listener may
+ * be forwarded to a container. */
+static bool is_ready(const struct hm_instance_view *instance)
+{
+    bool is_udp =
+        HM_FIND(instance->tags, instance->tags_count, tag, hm_name_is(&tag->name, HM_UDP_TAG));
+    if (!instance->passing || (is_udp && instance->health == HM_HEALTH_PASSING)) {
+        return instance->passing;
+    }
+    if (hm_route_is_own(&instance->addr)) {
+        HM_LOCAL(hm_buf, ignored);
+        return hm_port_is_open(&instance->addr, &ignored) || accepts_connections(&instance->addr);
+    }
+    return is_udp || accepts_connections(&instance->addr); /* remote UDP cannot be tested */
+}
+
+/* Returns true if all selected instances of this host are ready. Otherwise sets `reason`.
+ * Sets `needs_nginx` if the instances are ready and have a virtual host. */
+static bool are_instances_ready(struct hm_client *client, const struct hm_change_instance *selector,
+                                struct hm_buf *reason, bool *needs_nginx)
+{
+    *needs_nginx = false;
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message reply;
+    const struct hm_instances_reply *list = &reply.instances_reply;
+    const struct hm_message query = HM_MSG(own_instances_query, .service = selector->service);
+    hm_buf_set(reason, hm_bytes_of_text("the service catalog does not list the instance"));
+    if (hm_control_request(&client->control, &query, client->timeout_ms, HM_MSG_instances_reply,
+                           &arena, &reply) != HM_OK ||
+        list->status != HM_OK) {
+        return false;
+    }
+    const struct hm_instance_view *unready =
+        HM_FIND(list->instances, list->instances_count, instance,
+                hm_change_selects(selector, instance) && !is_ready(instance));
+    if (unready) {
+        struct hm_bytes cause = unready->passing
+                                    ? hm_bytes_of_text(hm_condition_text(HM_CONDITION_CLOSED))
+                                    : unready->reason;
+        hm_buf_clear(reason);
+        hm_buf_printf(reason, "%s at %s: %.*s", unready->service.text, HM_ADDR_TEXT(&unready->addr),
+                      HM_TEXT(cause));
+        return false;
+    }
+    *needs_nginx = HM_FIND(list->instances, list->instances_count, instance,
+                           hm_change_selects(selector, instance) &&
+                               (instance->vhosts_count || instance->sites_count));
+    return selector->service.size == 0 || HM_FIND(list->instances, list->instances_count, instance,
+                                                  hm_change_selects(selector, instance));
+}
+
+static enum hm_status status_of(const struct hm_message *reply)
+{
+    return (enum hm_status)(reply->kind == HM_MSG_change_report ? reply->change_report.status
+                                                                : reply->answer.status);
+}
+
+/* Returns true if the change was made, so that waiting can still lead to success. */
+static bool is_accepted(const struct hm_message *reply)
+{
+    enum hm_status status = status_of(reply);
+    return status == HM_TIMEOUT ||
+           (reply->kind == HM_MSG_change_report && (status == HM_OK || status == HM_NOT_READY));
+}
+
+/* Returns true if all nodes serve the change. "All nodes" is not enough for a virtual host while no
+ * nginx is running. */
+static bool is_served(const struct hm_message *reply, bool needs_nginx)
+{
+    const struct hm_change_report *report = &reply->change_report;
+    return status_of(reply) == HM_OK &&
+           (!needs_nginx || HM_FIND(report->serving, report->serving_count, role,
+                                    hm_name_is(&role->role, "nginx") && role->served));
+}
+
+static struct hm_change_instance selector_of(const struct hm_message *request,
+                                             const struct hm_message *reply)
+{
+    static const struct hm_change_report none;
+    return hm_change_selector(request,
+                              reply->kind == HM_MSG_change_report ? &reply->change_report : &none);
+}
+
+/* Polls until `reply` is OK and the instances are ready, or until `deadline`. The request is
+ * repeated to obtain the confirmation of all nodes, but only while the instances are ready, so that
+ * the wait does not undo a drain or withdrawal. Returns the exit code of a failed request. */
+static int await_traffic(struct hm_invocation *invocation, const struct hm_message *request,
+                         hm_ms deadline, struct hm_message *reply)
+{
+    HM_LOCAL(hm_buf, reason);
+    const struct hm_change_instance selector = selector_of(request, reply);
+    struct hm_change_report *report = &reply->change_report;
+    bool needs_nginx;
+    bool ready = are_instances_ready(&invocation->client, &selector, &reason, &needs_nginx);
+    if (ready && is_served(reply, needs_nginx)) {
+        return EXIT_OK;
+    }
+    if (reply->kind == HM_MSG_change_report && report->reason.size) {
+        /* Only the first report lists the dropped settings. */
+        hm_print_error("waiting: %.*s", HM_TEXT(report->reason));
+    }
+    while (is_accepted(reply) && !(ready && is_served(reply, needs_nginx)) &&
+           hm_now_ms() < deadline) {
+        (void)poll(NULL, 0, POLL_MS);
+        ready = are_instances_ready(&invocation->client, &selector, &reason, &needs_nginx);
+        int code = ready ? hm_change_send(invocation, request, reply) : EXIT_OK;
+        if (code != EXIT_OK) {
+            return code;
+        }
+    }
+    if (ready && status_of(reply) == HM_OK && !is_served(reply, needs_nginx)) {
+        report->status = HM_NOT_READY;
+        report->reason =
+            hm_bytes_of_text("no nginx node is running, so clients cannot reach the virtual hosts. "
+                             "Run `hivemind doctor` on an nginx machine");
+    } else if (!ready && status_of(reply) == HM_OK) {
+        report->status = HM_NOT_READY;
+        report->reason = hm_arena_copy(&invocation->client.arena, hm_buf_view(&reason));
+    }
+    return EXIT_OK;
+}
+
+/* Returns true if the split excludes a selected instance, and the change has caused a loss. A new
+ * canary is excluded too, but causes no loss. */
+static bool has_left_split(const struct hm_change_effect *effect,
+                           const struct hm_change_instance *selector)
+{
+    /* Routes come last. A new route whose target is missing has nothing to do with the split. */
+    const json_t *first = json_array_get(effect->losses, 0);
+    return first && !json_object_get(first, "path") &&
+           HM_FIND(effect->after.instances, effect->after.instances_count, instance,
+                   hm_change_selects(selector, instance) && instance->passing &&
+                       instance->rank == HM_RANK_NONE);
+}
+
+/* Waits until `deadline` for another command to end such a loss. Otherwise changes the status of
+ * the report. */
+static void await_split(struct hm_client *client, const struct hm_message *request, hm_ms deadline,
+                        struct hm_change_report *report, struct hm_change_effect *effect)
+{
+    const struct hm_change_instance selector = hm_change_selector(request, report);
+    bool has_outage = report->status == HM_OK && has_left_split(effect, &selector);
+    if (has_outage) {
+        hm_print_error(
+            "waiting: the split of %s lists no tag of this instance, which causes an outage",
+            selector.service.text);
+    }
+    while (has_outage && hm_now_ms() < deadline) {
+        (void)poll(NULL, 0, LOSS_POLL_MS);
+        hm_change_effect_measure(effect, client, request, report);
+        has_outage = !effect->losses || has_left_split(effect, &selector);
+    }
+    if (has_outage) {
+        report->status = HM_NOT_READY;
+        report->reason = hm_bytes_of_text(
+            "the split lists no tag of this instance, so nginx sends it no requests. Add the tag "
+            "with `hivemind split`, or announce the previous tag again");
+    }
+}
+
+/* Warns of each unavailable site of the selected instances that was not reported as a loss. */
+static void warn_unavailable_sites(const struct hm_change_effect *effect,
+                                   const struct hm_change_instance *selector)
+{
+    json_auto_t *reported = json_object();
+    const json_t *loss;
+    size_t i;
+    json_array_foreach(effect->losses, i, loss) {
+        if (!json_object_get(loss, "path")) {
+            json_object_set_new(reported, hm_json_text_at(loss, "site"), json_true());
+        }
+    }
+    HM_EACH(effect->after.instances, effect->after.instances_count, instance) {
+        HM_EACH(instance->sites, hm_change_selects(selector, instance) ? instance->sites_count : 0,
+                site) {
+            char name[HM_DOMAIN_MAX + 1];
+            if (site->verdict == HM_VERDICT_UNAVAILABLE &&
+                hm_text_copy(site->vhost, name, sizeof name) && !json_object_get(reported, name)) {
+                json_object_set_new(reported, name, json_true());
+                hm_print_error("warning: site %s is unavailable: %s. %s", name,
+                               hm_cause_text(hm_site_view_cause(site)),
+                               hm_cause_remedy(hm_site_view_cause(site)));
+            }
+        }
+    }
+}
+
+int hm_health_wait_and_print(struct hm_invocation *invocation, const struct hm_message *request,
+                             struct hm_message *reply, struct hm_change_effect *effect,
+                             const char *subject, const char *what)
+{
+    const char *time = hm_invocation_option(invocation, HM_KEY_WAIT_HEALTHY);
+    bool waits = time && is_accepted(reply);
+    uint32_t wait_ms = WAIT_MS_DEFAULT;
+    if (time && *time) {
+        (void)hm_read_duration(time, &wait_ms);
+    }
+    hm_ms deadline = hm_now_ms() + wait_ms;
+    int code = waits ? await_traffic(invocation, request, deadline, reply) : EXIT_OK;
+    if (code != EXIT_OK) {
+        return code;
+    }
+    if (hm_change_is_applied(reply)) {
+        hm_change_effect_measure(effect, &invocation->client, request, &reply->change_report);
+        if (waits) {
+            await_split(&invocation->client, request, deadline, &reply->change_report, effect);
+        }
+    }
+    code = hm_change_print(invocation, request, reply, effect, subject, what);
+    if (!waits) {
+        return code;
+    }
+    const struct hm_change_instance selector = selector_of(request, reply);
+    warn_unavailable_sites(effect, &selector);
+    if (code == EXIT_OK && status_of(reply) != HM_OK) {
+        hm_print_error("--wait-healthy timed out after %g s. The change remains in effect; run "
+                       "`hivemind services` to see the current health",
+                       wait_ms / 1000.0);
+        return EXIT_FAILED;
+    }
+    return code;
+}

@@ -1,0 +1,65 @@
+/* Finds the services, sites and routed paths that a request makes unavailable by changing the
+ * instances of this host. The result is advice, because other hosts can change at the same time.
+ *
+ * The commands and the HTTP API share this code, which does no I/O. After
+ * hm_change_effect_start_before, and again after hm_change_effect_start_after, the caller runs the
+ * queries:
+ *
+ *     while (hm_change_effect_next_query(&effect, &query)) {
+ *         pause(effect.pause_ms);
+ *         hm_change_effect_accept(&effect, send(&query));
+ *     }
+ */
+#pragma once
+
+#include "core/programs/hivemind/output/json.h"
+#include "core/service/instance_pager.h"
+
+enum hm_effect_step {
+    HM_EFFECT_STEP_IDLE,
+    HM_EFFECT_STEP_BEFORE,
+    HM_EFFECT_STEP_AFTER,
+    HM_EFFECT_STEP_SERVICES,
+    HM_EFFECT_STEP_WILDCARDS,
+    HM_EFFECT_STEP_ROUTES,
+};
+
+/* A zeroed struct is an unknown effect. */
+struct hm_change_effect {
+    struct hm_name service; /* empty: all services of this host */
+    bool knows_before;
+    struct hm_instances_reply before; /* this host's instances */
+    struct hm_arena arena;
+    bool mixes_protocols; /* the result of hm_setting_warnings_print */
+    enum hm_effect_step step;
+    uint32_t pause_ms; /* the time to wait before the next query */
+    struct hm_measurement *measurement;
+    /* The results of a measurement. */
+    struct hm_instances_reply after;
+    struct hm_arena after_arena;
+    json_t *losses;         /* see hm_show_losses; a route also has `path`. NULL: unknown */
+    struct hm_buf warnings; /* one line for each loss */
+};
+
+/* Starts to record this host's instances of `service` before the change. */
+void hm_change_effect_start_before(struct hm_change_effect *effect, const struct hm_name *service);
+/* Starts to determine the losses after the node has answered `request`, an announce or
+ * change_instance message, with `report`. The request must stay valid during the queries. A further
+ * call replaces the results. */
+void hm_change_effect_start_after(struct hm_change_effect *effect, const struct hm_message *request,
+                                  const struct hm_change_report *report);
+/* Sets `query`, which points into the effect. Returns false if no query is left. */
+bool hm_change_effect_next_query(const struct hm_change_effect *effect, struct hm_message *query);
+/* Takes the reply to that query, which may be of any kind, and is not retained. If a listing has
+ * failed, the losses are unknown. If only the query for routes has failed, they lack the routes. */
+void hm_change_effect_accept(struct hm_change_effect *effect, const struct hm_message *reply);
+void hm_change_effect_fini(struct hm_change_effect *effect);
+
+/* Returns true if the host has made the change, whether or not the cluster has confirmed it. */
+bool hm_change_is_applied(const struct hm_message *reply);
+/* Returns the instances that `request` changes, as the service, port and address of the result. */
+struct hm_change_instance hm_change_selector(const struct hm_message *request,
+                                             const struct hm_change_report *report);
+/* Returns true if the port and the address of a selector match the instance. */
+bool hm_change_selects(const struct hm_change_instance *selector,
+                       const struct hm_instance_view *instance);

@@ -1,0 +1,209 @@
+#include "core/programs/hivemind/output/event_hosts.h"
+
+#include "core/base/hash.h"
+#include "core/base/memory.h"
+#include "core/service/traffic_split.h"
+#include "core/state/view/members.h"
+#include "core/state/view/view.h"
+
+static struct hm_event_host *find_host(const struct hm_event_hosts *hosts, const struct hm_id *id)
+{
+    uint32_t at = HM_INDEX_FIND(&hosts->by_id, hm_hash_id(0, id), slot,
+                                hm_id_equal(&hosts->items[slot].id, id));
+    return at == HM_INDEX_END ? NULL : &hosts->items[at];
+}
+
+void hm_event_hosts_note(struct hm_event_hosts *hosts, const struct hm_id *id,
+                         const struct hm_name *name)
+{
+    struct hm_event_host *host = find_host(hosts, id);
+    if (!host) {
+        hm_index_add(&hosts->by_id, hm_hash_id(0, id), (uint32_t)hosts->count);
+        host = &HM_APPEND(hosts->items, hosts->count);
+        *host = (struct hm_event_host){.id = *id};
+    }
+    host->name = *name;
+}
+
+void hm_event_hosts_note_members(struct hm_event_hosts *hosts,
+                                 const struct hm_members_reply *members)
+{
+    HM_EACH(members->members, members->members_count, view) {
+        hm_event_hosts_note(hosts, &view->member.id, &view->member.name);
+    }
+}
+
+static void learn_name(struct hm_event_hosts *hosts, const struct hm_message *body)
+{
+    const struct hm_member *member = hm_event_member(body);
+    if (member) {
+        hm_event_hosts_note(hosts, &member->id, &member->name);
+    } else if (body->kind == HM_MSG_member_started) {
+        hm_event_hosts_note(hosts, &body->member_started.id, &body->member_started.name);
+    } else if (body->kind == HM_MSG_lite_kept) {
+        hm_event_hosts_note(hosts, &body->lite_kept.lite.id, &body->lite_kept.lite.name);
+    } else if (body->kind == HM_MSG_lite_gone) {
+        hm_event_hosts_note(hosts, &body->lite_gone.id, &body->lite_gone.name);
+    }
+}
+
+const struct hm_name *hm_event_hosts_name(const struct hm_event_hosts *hosts,
+                                          const struct hm_id *id)
+{
+    const struct hm_event_host *host = find_host(hosts, id);
+    return host ? &host->name : NULL;
+}
+
+/* The host that an event is about; zero: none. */
+static struct hm_id subject_of(const struct hm_message *body)
+{
+    const struct hm_member *member = hm_event_member(body);
+    if (member) {
+        return member->id;
+    }
+    switch (body->kind) {
+    case HM_MSG_member_started:
+        return body->member_started.id;
+    case HM_MSG_host_changed:
+        return body->host_changed.state.host;
+    case HM_MSG_host_removed:
+        return body->host_removed.host;
+    case HM_MSG_lite_kept:
+        return body->lite_kept.lite.id;
+    case HM_MSG_lite_gone:
+        return body->lite_gone.id;
+    default:
+        return (struct hm_id){0};
+    }
+}
+
+const struct hm_name *hm_event_hosts_subject(const struct hm_event_hosts *hosts,
+                                             const struct hm_event *event,
+                                             const struct hm_message *body)
+{
+    struct hm_id id = subject_of(body);
+    return hm_event_hosts_name(hosts, hm_id_is_none(&id) ? &event->origin : &id);
+}
+
+/* ---- services ---- */
+
+uint64_t hm_event_hosts_service(const char *service)
+{
+    struct hm_name name = hm_name_of(service);
+    return hm_hash_name_nocase(&name);
+}
+
+static void add_concerned(struct hm_event_hosts *hosts, uint64_t service)
+{
+    if (!HM_FIND(hosts->concerned, hosts->concerned_count, one, *one == service)) {
+        HM_APPEND(hosts->concerned, hosts->concerned_count) = service;
+    }
+}
+
+/* Records a host's new services (none if `state` is NULL), and marks its old and new services as
+ * affected. */
+static void learn_config(struct hm_event_hosts *hosts, const struct hm_id *id,
+                         const struct hm_host_state *state)
+{
+    struct hm_event_host *host = find_host(hosts, id);
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message config = {0};
+    if (state &&
+        hm_message_decode_only(state->config, HM_MSG_host_config, &arena, &config) != HM_OK) {
+        config = (struct hm_message){0};
+    }
+    const struct hm_host_config *now = &config.host_config;
+    if (!host || !host->is_known) {
+        add_concerned(hosts, 0);
+    }
+    for (uint32_t i = 0; host && i < host->service_count; i++) {
+        add_concerned(hosts, host->services[i]);
+    }
+    for (uint32_t i = 0; i < now->services_count; i++) {
+        add_concerned(hosts, hm_hash_name_nocase(&now->services[i].name));
+    }
+    if (host) {
+        host->is_known = true;
+        host->service_count = now->services_count;
+        host->services = hm_resize(host->services, host->service_count, sizeof *host->services);
+        for (uint32_t i = 0; i < now->services_count; i++) {
+            host->services[i] = hm_hash_name_nocase(&now->services[i].name);
+        }
+    }
+}
+
+/* Marks the service of a split, or the service for which a virtual host is granted or reserved. */
+static void learn_record(struct hm_event_hosts *hosts, const struct hm_change *change)
+{
+    struct hm_vacant_vhost vacant;
+    struct hm_name owner = {0};
+    if (hm_name_is(&change->scope, "vhosts")) {
+        (void)!hm_name_set(&owner, (const char *)change->value.data, change->value.size);
+    } else if (hm_name_is(&change->scope, "vhosts_reserved") &&
+               hm_view_read_reserved(change->value, &vacant)) {
+        owner = vacant.service;
+    } else if (hm_name_is(&change->scope, HM_SCOPE_SPLITS)) {
+        (void)!hm_name_set(&owner, (const char *)change->key.data, change->key.size);
+    }
+    if (owner.size) {
+        add_concerned(hosts, hm_hash_name_nocase(&owner));
+    }
+}
+
+void hm_event_hosts_learn(struct hm_event_hosts *hosts, const struct hm_message *body)
+{
+    struct hm_id id = subject_of(body);
+    learn_name(hosts, body);
+    struct hm_event_host *host = find_host(hosts, &id);
+    if (host && (body->kind == HM_MSG_member_joined || body->kind == HM_MSG_lite_kept)) {
+        /* The host is treated as new, so no earlier event has added services. */
+        host->is_known = true;
+    }
+    hosts->concerned_count = 0;
+    switch ((int)body->kind) {
+    case HM_MSG_record_changed:
+        learn_record(hosts, &body->record_changed.change);
+        break;
+    case HM_MSG_records_changed:
+        for (uint32_t i = 0; i < body->records_changed.changes_count; i++) {
+            learn_record(hosts, &body->records_changed.changes[i]);
+        }
+        break;
+    case HM_MSG_host_changed:
+        learn_config(hosts, &id, &body->host_changed.state);
+        break;
+    case HM_MSG_lite_kept:
+        learn_config(hosts, &id, &body->lite_kept.state);
+        break;
+    case HM_MSG_host_removed:
+    case HM_MSG_lite_gone:
+        learn_config(hosts, &id, NULL);
+        break;
+    default:
+        break;
+    }
+}
+
+bool hm_event_hosts_concerns(const struct hm_event_hosts *hosts, const char *service)
+{
+    uint64_t wanted = hm_event_hosts_service(service);
+    return HM_FIND(hosts->concerned, hosts->concerned_count, one, *one == wanted || *one == 0);
+}
+
+bool hm_event_hosts_wants(struct hm_event_hosts *hosts, const struct hm_event *event,
+                          const struct hm_message *body, const char *host, const char *service)
+{
+    struct hm_name name = hm_name_of(host ? host : "");
+    hm_event_hosts_learn(hosts, body);
+    const struct hm_name *subject = hm_event_hosts_subject(hosts, event, body);
+    return (!service || hm_event_hosts_concerns(hosts, service)) &&
+           (!host || (subject && hm_name_equal_nocase(subject, &name)));
+}
+
+void hm_event_hosts_fini(struct hm_event_hosts *hosts)
+{
+    HM_FREE_ALL(hosts->items, hosts->count, host, hm_free(host->services));
+    hm_free(hosts->concerned);
+    hm_index_fini(&hosts->by_id);
+    *hosts = (struct hm_event_hosts){0};
+}

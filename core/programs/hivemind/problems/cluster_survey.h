@@ -1,0 +1,70 @@
+/* Collects the cluster state from which cluster_problems.h derives the list of problems. The survey
+ * does no I/O. The caller sends each query to a node and passes the reply back:
+ *
+ *     while (hm_cluster_survey_next_query(&survey, &query)) {
+ *         hm_cluster_survey_record_reply(&survey, send(&query));
+ *     }
+ */
+#pragma once
+
+#include "core/programs/hivemind/problems/service_survey.h"
+#include "core/programs/hivemind/problems/token_lifetimes.h"
+#include "core/state/view/scopes.h"
+
+enum hm_survey_step {
+    HM_SURVEY_STATUS,
+    HM_SURVEY_CONTROL,
+    HM_SURVEY_SERVICES, /* before the large results, because this step may have to wait */
+    HM_SURVEY_SITES,
+    HM_SURVEY_MEMBERS,
+    HM_SURVEY_DEPARTURES,
+    HM_SURVEY_TOKENS,
+    HM_SURVEY_TOKEN_LIFETIMES,
+    HM_SURVEY_BROKEN_ROUTES,
+    HM_SURVEY_SPLITS,
+    HM_SURVEY_TRAFFIC,
+    HM_SURVEY_ROLES, /* one query for each module that reports problems */
+    HM_SURVEY_DONE,
+};
+
+/* A new survey is all zero, except for `modules`. The result of a step that was skipped or has
+ * failed stays zero. */
+struct hm_cluster_survey {
+    bool is_control_unreachable; /* set by a caller that already knows, to avoid another timeout */
+    /* Set by the caller: skips the costly queries that reveal only warnings, and tracks the
+     * problems (problem_tracking.h). */
+    bool is_for_alerts;
+    const struct hm_control_sides *modules; /* the installed modules; must outlive the survey */
+    enum hm_survey_step step;
+    size_t module_index; /* index of the module that HM_SURVEY_ROLES queries next */
+    struct hm_status_reply status;
+    struct hm_control_reply control;
+    struct hm_members_reply members;
+    /* A caller that receives the instances in pages adds those pages, and then records a reply
+     * without instances. */
+    struct hm_service_survey services;
+    bool has_all_outages; /* the list of outages is current, so an absent outage has ended */
+    struct hm_departure_listing departures; /* the missing machines, and the new members */
+    struct hm_tokens_reply tokens;
+    struct hm_bytes short_lived_tokens; /* the JSON of HM_SHORT_LIVED_TOKENS_REQUEST */
+    struct hm_bytes splits;             /* the JSON of HM_SPLIT_REQUEST_LIST */
+    struct hm_bytes service_errors;     /* the JSON of HM_TRAFFIC_REQUEST_ERRORS */
+    struct hm_survey_role {
+        struct hm_bytes reply;
+        const char *error;               /* why the query failed; NULL: it did not fail */
+    } roles[HM_CONTROL_SIDES_MAX];       /* in the order of `modules` */
+    const char *errors[HM_SURVEY_ROLES]; /* why a step failed; NULL: it did not fail */
+    struct hm_arena arena;
+};
+
+/* Stores the next query in `query`. Returns false when the survey is complete. */
+bool hm_cluster_survey_next_query(struct hm_cluster_survey *survey, struct hm_message *query);
+/* Copies the reply to the last query. An error, a reply of another kind, or HM_MSG_NONE for a
+ * missing reply is recorded in `errors`, and the survey continues. */
+void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
+                                    const struct hm_message *reply);
+/* If the control plane has not responded, both functions can return false. */
+bool hm_cluster_survey_has_quorum(const struct hm_cluster_survey *survey);
+bool hm_cluster_survey_lacks_quorum(const struct hm_cluster_survey *survey);
+bool hm_cluster_survey_has_role(const struct hm_cluster_survey *survey, const char *role);
+void hm_cluster_survey_fini(struct hm_cluster_survey *survey);

@@ -1,0 +1,16 @@
+/* Nodes that failed recently, and were neither replaced nor dismissed. */
+#pragma once
+
+#include "core/programs/hivemind/problems/cluster_survey.h"
+
+struct hm_failed_node {
+    const struct hm_departure *departure;
+    struct hm_host_config config; /* the recorded services of the node */
+};
+
+/* Lists the machines that went missing during the 24 hours before `now_ms` (Unix milliseconds), in
+ * the survey's arena and in the order of their departure, and returns their number. A machine is
+ * omitted if it still has instances, or was replaced by a new member with the same roles and
+ * services. */
+size_t hm_failed_nodes_list(struct hm_cluster_survey *survey, uint64_t now_ms,
+                            struct hm_failed_node **out);

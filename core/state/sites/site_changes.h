@@ -1,0 +1,10 @@
+/* Turns a request_sites into changes of the records in declared_sites.h. */
+#pragma once
+
+#include "core/state/sites/site_batch.h"
+
+/* Returns true if the state machine would accept the request now. Otherwise the refusal is in
+ * `batch`, which must be zeroed. Changes nothing. */
+HM_MUST_USE bool hm_state_accepts_sites(const struct hm_state *state,
+                                        const struct hm_request_sites *request,
+                                        struct hm_site_batch *batch);

@@ -1,0 +1,21 @@
+# This code is not in nginx's package, because it must also work on machines without nginx.
+nginx_scripts = []
+foreach script : ['compare_certificates', 'deactivate_account']
+  nginx_scripts += custom_target(script, input: script + '.sh', output: script + '.h', capture: true, command: [embed_file, '@INPUT@'])
+endforeach
+module = {
+  'sources': nginx_scripts + files(
+    'admin.c',
+    'commands.c',
+    'control_side.c',
+    'exposure_check.c',
+    'http_routes.c',
+    'login_check.c',
+    'nginx_checks.c',
+    'nginx_step.c',
+    'worker_usage.c',
+  ),
+  'dependencies': [diagnosis, installer, machine_inspection, jansson, sodium],
+  'runs_in_node': false,
+  'exports': ['admin', 'commands', 'control_hooks', 'http_routes'],
+}

@@ -1,7 +1,0 @@
-#!/usr/bin/env bash
-# federation.sh [--json FILE] [--rounds N] [--build DIR]: compares DNS failover between data centers with gdnsd; see
-# federation.py. Requires root, for network namespaces.
-# packages: gdnsd
-set -euo pipefail
-cd "$(dirname "$0")/../../../.."
-exec tests/python.sh modules/dc/tests/bench/federation.py "$@"

@@ -1,0 +1,11 @@
+/* `hivemind control rejoin` on a node that is not running. */
+#pragma once
+
+#include "core/programs/hivemind/framework/cli.h"
+#include "core/programs/hivemind/framework/node_paths.h"
+
+/* Asks for confirmation, and quarantines the node's control data, so that the node joins as a new
+ * member at its next start. Prints the result or the error, and returns the exit code. After a
+ * failure, the call can be repeated. */
+int hm_rejoin_stopped_node(const struct hm_node_location *location,
+                           const struct hm_invocation *invocation);

@@ -1,0 +1,849 @@
+#include "modules/roles/host/health_checks/check.h"
+
+#include "core/service/check_tag.h"
+#include "modules/roles/host/health_checks/check_command.h"
+#include "modules/roles/host/health_checks/port_scanner.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+/* How long to wait for a killed command when its check is freed, to avoid leaving a zombie. It
+ * usually takes less than 1 ms. */
+#define KILL_WAIT_MS 20
+
+/* The range of the interval at which a running port scan is polled. */
+#define SCAN_POLL_MS_MIN 2u
+#define SCAN_POLL_MS_MAX 50u
+/* How long a restarted node waits for a scan, to avoid publishing an open port as closed. */
+#define FIRST_SCAN_WAIT_MS 200u
+/* Scans for ports that stay closed pause for this multiple of their CPU time, up to a limit. */
+#define RESCAN_PAUSE_FACTOR 500u
+#define RESCAN_PAUSE_MS_MAX 5000u
+
+/* The progress of a port check that is due. */
+enum port_step {
+    PORT_IDLE,
+    PORT_QUEUED,   /* waits for the next scan */
+    PORT_SCANNING, /* is part of the running scan */
+    PORT_DECIDED,  /* `listening` is up to date */
+};
+
+struct hm_check {
+    struct hm_checks *checks;
+    struct hm_check *next;
+    struct hm_check *next_of_service; /* the next check of the same service; NULL: none */
+    struct hm_check_plan plan;        /* owns its strings; the plans of further checks follow it */
+    struct hm_name name;
+    struct hm_addr addr;
+    uint32_t number; /* sequence number of this check */
+    enum hm_health health;
+    enum hm_health reported; /* last reported health; HM_HEALTH_UNKNOWN: none yet */
+    bool listening;          /* result of the last port scan, for a plan with `listens` */
+    bool awaits_pass;        /* hm_check_wait was called, and the check has not passed since */
+    bool is_timed_out;       /* see hm_check_is_timed_out */
+    bool has_error;          /* the last run that did not time out has failed */
+    char why[320];           /* id and reason of the last failure; empty: none */
+    hm_ms last_pass_at;      /* time of the last pass, or of creation */
+    uint32_t passes;         /* number of consecutive passes */
+    uint32_t fails;          /* number of consecutive failures */
+    struct hm_probe *probe;  /* the running probe; NULL: none */
+    bool is_result_pending;  /* see hm_check_request_result */
+    /* The last probe with a result. It may read a response body until `deadline`. */
+    struct hm_probe *finished_probe;
+    enum port_step port_step;
+    size_t query_index; /* position in the running scan, for PORT_SCANNING */
+    /* The running command; NULL: none; never set together with `probe`. */
+    struct hm_command_run *run;
+    /* Descriptor from hm_command_cancel for a killed command that may still run; -1: none. */
+    int killed;
+    hm_ms next_at;  /* when to start the next probe or command */
+    hm_ms deadline; /* deadline of the running probe or command */
+};
+
+/* ---- settings ---- */
+
+static const struct hm_conf_key check_keys[] = {
+    {"tcp", HM_CONF_FLAG, .one_of = "kind", .required = true,
+     .help = "pass if a TCP connection to the service's port on the host's first address succeeds"},
+    {"http", HM_CONF_PATH, .one_of = "kind", .required = true,
+     .help = "pass if an HTTP GET request for this path succeeds"},
+    {"https", HM_CONF_PATH, .one_of = "kind", .required = true,
+     .help =
+         "pass if an HTTPS GET request for this path succeeds; the certificate is not verified"},
+    {"grpc", HM_CONF_FLAG, .one_of = "kind", .required = true,
+     .help = "pass if the gRPC health service reports SERVING; the check uses cleartext HTTP/2"},
+    {"command", HM_CONF_TEXT, .one_of = "kind", .required = true, .min = 1, .max = 4096,
+     .help =
+         "pass if this command exits with status 0; /bin/sh runs the command as the node's user, "
+         "with the environment variables HIVEMIND_SERVICE, HIVEMIND_ADDRESS and HIVEMIND_PORT"},
+    {"none", HM_CONF_FLAG, .one_of = "kind", .required = true,
+     .help = "disable health checks; the instance always receives traffic, and its health is shown "
+             "as unknown"},
+    {"host", HM_CONF_DOMAIN, .absent = "the first entry of `vhosts`, or else the address and port",
+     .help = "Host header of the HTTP request, or authority of the gRPC request"},
+    {"grpc_service", HM_CONF_TEXT, .absent = "the server as a whole", .min = 1,
+     .max = HM_TAG_BYTES_MAX,
+     .help = "gRPC service whose health is checked, such as shop.v1.Orders"},
+    {"port", HM_CONF_INTEGER, .absent = "the service's port", .min = 1, .max = 65535,
+     .help = "port to check"},
+    {"status", HM_CONF_INTEGER, .absent = "any 2xx or 3xx status", .min = 100, .max = 599,
+     .help = "expected HTTP status code"},
+    {"interval", HM_CONF_DURATION, .fallback = "2s", .min = 100, .max = 3600000,
+     .help = "time between the starts of two checks"},
+    {"timeout", HM_CONF_DURATION, .fallback = "1s", .min = 10, .max = 3600000,
+     .help = "time after which an unfinished check fails"},
+    {"fall", HM_CONF_INTEGER, .fallback = "3", .min = 1, .max = 100,
+     .help = "number of consecutive failures after which the instance stops receiving traffic"},
+    {"rise", HM_CONF_INTEGER, .fallback = "1", .min = 1, .max = 100,
+     .help = "number of consecutive successes after which the instance receives traffic again"},
+};
+const struct hm_conf_schema hm_check_schema = {
+    check_keys, HM_COUNT(check_keys),
+    "Health check of the service. The instance receives traffic once the check has passed."};
+
+/* Returns the default check, which fails if a port that was open has closed. */
+static struct hm_check_plan default_plan(void)
+{
+    /* Fail after 1.05 to 1.4 s: long enough for an application to restart, and short enough for
+     * DNS and nginx to remove the instance within 2 s. */
+    return (struct hm_check_plan){
+        .listens = true, .every_ms = 350, .timeout_ms = 300, .fall = 4, .rise = 1};
+}
+
+static struct hm_check_plan plan_of_tag(const struct hm_check_tag *tag, const char *host)
+{
+    bool reported = tag->kind == HM_CHECK_REPORTED;
+    bool is_grpc = tag->kind == HM_CHECK_GRPC;
+    const char *grpc_service = tag->path + (*tag->path == '/');
+    uint32_t every_ms = reported ? HM_CHECK_REPORTED_ONCE : 500;
+    if (*tag->server_name) {
+        host = tag->server_name;
+    }
+    uint32_t fall = tag->fall ? tag->fall : 3;
+    struct hm_check_plan plan = {
+        .reported = reported,
+        .on_loopback = tag->on_loopback,
+        .port = (uint16_t)tag->port,
+        .path = *tag->path && !is_grpc ? tag->path : NULL,
+        .grpc_service = is_grpc ? grpc_service : NULL,
+        .tls = tag->kind == HM_CHECK_HTTPS || tag->tls,
+        .host = *tag->path || is_grpc || tag->tls ? host : NULL,
+        .id = *tag->id ? tag->id : NULL,
+        .every_ms = tag->every_ms ? hm_max(tag->every_ms, 100) : every_ms,
+        .timeout_ms = tag->timeout_ms ? tag->timeout_ms : 1000,
+        .gone_ms = tag->gone_ms,
+        .fall = reported ? 1 : fall,
+        .rise = 1,
+    };
+    return hm_check_plan_copy(&plan);
+}
+
+struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, const char *host)
+{
+    struct hm_check_plan plan = default_plan();
+    struct hm_check_plan *last = NULL;
+    char tag[HM_TAG_BYTES_MAX + 1];
+    for (uint32_t at = 0; hm_tags_next(service->tags, service->tags_count, &at, tag);) {
+        struct hm_check_tag check;
+        if (!hm_check_tag_read(tag, &check)) {
+            continue;
+        }
+        if (check.kind == HM_CHECK_NONE) {
+            if (!last) {
+                plan.every_ms = 0;
+            }
+            continue;
+        }
+        struct hm_check_plan *one = &plan;
+        if (last) {
+            one = hm_alloc(1, sizeof *one);
+            last->next = one;
+        }
+        *one = plan_of_tag(&check, host);
+        /* Services on loopback trust local clients, so a container image must not make us probe
+         * them. */
+        one->on_loopback = one->on_loopback && plan.every_ms != HM_CHECK_REPORTED_ONCE;
+        last = one;
+    }
+    struct hm_addr own = hm_tags_address(service->tags, service->tags_count);
+    if (last && plan.every_ms == HM_CHECK_REPORTED_ONCE && !plan.next && hm_addr_is_none(&own)) {
+        /* The reporter may disappear, so also check the port. */
+        plan.next = hm_alloc(1, sizeof *plan.next);
+        *plan.next = default_plan();
+    }
+    return plan;
+}
+
+/* Characters that would end the path or the line of a request. */
+static const char not_in_a_path[] =
+    "\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f\x10"
+    "\x11\x12\x13\x14\x15\x16\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f \x7f";
+
+void hm_check_plan_read(const struct hm_conf_node *service, struct hm_check_plan *out,
+                        struct hm_conf_errors *errors)
+{
+    if (!hm_conf_is_set(service, "check")) {
+        *out = default_plan();
+        return;
+    }
+    const struct hm_conf_node *check = hm_conf_get(service, "check");
+    const char *tls_path = hm_conf_text(check, "https");
+    const char *path = tls_path ? tls_path : hm_conf_text(check, "http");
+    const char *command = hm_conf_text(check, "command");
+    const char *grpc_service = hm_conf_text(check, "grpc_service");
+    bool is_grpc = hm_conf_flag(check, "grpc");
+    if (grpc_service && !is_grpc) {
+        hm_conf_error(
+            errors, &check->origin,
+            "grpc_service applies only to gRPC checks; add grpc: true, or remove the key");
+        return;
+    }
+    if (hm_conf_flag(check, "none")) {
+        return;
+    }
+    if (!path && !command && !is_grpc && !hm_conf_flag(check, "tcp")) {
+        hm_conf_error(errors, &check->origin,
+                      "the check has no type; set tcp: true, http, https, grpc: true or command, "
+                      "or remove the check");
+        return;
+    }
+    if (path && path[strcspn(path, not_in_a_path)]) {
+        hm_conf_error(errors, &hm_conf_get(check, tls_path ? "https" : "http")->origin,
+                      "the check path must not contain spaces or control characters; "
+                      "percent-encode them, for example as %%20");
+        return;
+    }
+    bool has_unused_host = hm_conf_is_set(check, "host") && !is_grpc;
+    if (!path && (has_unused_host || hm_conf_is_set(check, "status"))) {
+        hm_conf_error(
+            errors, &check->origin,
+            "host and status apply only to HTTP checks, and host also to gRPC checks; add "
+            "http: /PATH or https: /PATH, or remove them");
+        return;
+    }
+    const char *host = hm_conf_text(check, "host");
+    for (const struct hm_conf_node *vhost = hm_conf_first(service, "vhosts"); vhost && !host;
+         vhost = vhost->next) {
+        /* A wildcard is not a valid Host header. */
+        host = vhost->text[0] == '*' ? NULL : vhost->text;
+    }
+    *out = (struct hm_check_plan){
+        .command = command,
+        .port = hm_conf_is_set(check, "port") ? (uint16_t)hm_conf_integer(check, "port") : 0,
+        .path = path,
+        .grpc_service = is_grpc && !grpc_service ? "" : grpc_service,
+        .tls = tls_path != NULL,
+        .host = path || is_grpc ? host : NULL,
+        .status = hm_conf_is_set(check, "status") ? (uint32_t)hm_conf_integer(check, "status") : 0,
+        .every_ms = (uint32_t)hm_conf_duration(check, "interval"),
+        .timeout_ms = (uint32_t)hm_conf_duration(check, "timeout"),
+        .fall = (uint32_t)hm_conf_integer(check, "fall"),
+        .rise = (uint32_t)hm_conf_integer(check, "rise"),
+    };
+}
+
+struct hm_check_plan hm_check_plan_copy(const struct hm_check_plan *plan)
+{
+    struct hm_check_plan copy = *plan;
+    copy.command = hm_copy_text(plan->command);
+    copy.path = hm_copy_text(plan->path);
+    copy.grpc_service = hm_copy_text(plan->grpc_service);
+    copy.host = hm_copy_text(plan->host);
+    copy.id = hm_copy_text(plan->id);
+    if (plan->next) {
+        copy.next = hm_alloc(1, sizeof *copy.next);
+        *copy.next = hm_check_plan_copy(plan->next);
+    }
+    return copy;
+}
+
+void hm_check_plan_fini(struct hm_check_plan *plan)
+{
+    hm_free((void *)plan->command);
+    hm_free((void *)plan->path);
+    hm_free((void *)plan->grpc_service);
+    hm_free((void *)plan->host);
+    hm_free((void *)plan->id);
+    if (plan->next) {
+        hm_check_plan_fini(plan->next);
+        hm_free(plan->next);
+    }
+}
+
+/* ---- checks ---- */
+
+void hm_checks_init(struct hm_checks *checks, struct hm_module_ctx *ctx)
+{
+    *checks = (struct hm_checks){.ctx = ctx, .scan_started_at = HM_NEVER};
+    checks->scanner = hm_module_io(ctx) ? hm_port_scanner_new() : NULL;
+}
+
+void hm_checks_fini(struct hm_checks *checks)
+{
+    hm_port_scanner_free(checks->scanner);
+}
+
+/* Returns the address to probe for a service at `service`. */
+static struct hm_addr addr_to_check(const struct hm_check_plan *plan, const struct hm_addr *service)
+{
+    struct hm_addr addr =
+        plan->on_loopback ? (struct hm_addr){.family = 4, .ip = {127, 0, 0, 1}} : *service;
+    addr.port = plan->port ? plan->port : service->port;
+    return addr;
+}
+
+/* Returns the time at which a TTL check expires without an update. */
+static hm_ms ttl_expiry(const struct hm_check *check)
+{
+    uint32_t every = check->plan.every_ms;
+    return every == HM_CHECK_REPORTED_ONCE ? HM_NEVER : hm_module_now(check->checks->ctx) + every;
+}
+
+struct hm_check *hm_check_new(struct hm_checks *checks, const struct hm_check_plan *plan,
+                              const struct hm_name *name, const struct hm_addr *addr,
+                              enum hm_health health)
+{
+    struct hm_check *check = hm_alloc(1, sizeof *check);
+    *check = (struct hm_check){.checks = checks,
+                               .next = checks->first,
+                               .plan = hm_check_plan_copy(plan),
+                               .name = *name,
+                               .addr = addr_to_check(plan, addr),
+                               .number = checks->created_count++,
+                               .killed = -1,
+                               .health = health,
+                               .last_pass_at = hm_module_now(checks->ctx),
+                               .next_at = hm_module_now(checks->ctx)};
+    if (plan->reported) {
+        check->next_at = ttl_expiry(check);
+    }
+    bool connects = plan->every_ms && !plan->reported && !plan->listens && !plan->command;
+    const char *warning = connects ? hm_check_tcp_warning(check->addr.port) : NULL;
+    if (warning && !hm_addr_is_loopback(&check->addr)) {
+        hm_module_log(checks->ctx, HM_LOG_WARN, "harmful health check", "service=%s reason=\"%s\"",
+                      name->text, warning);
+    }
+    checks->first = check;
+    check->next_of_service =
+        plan->next ? hm_check_new(checks, plan->next, name, addr, health) : NULL;
+    return check;
+}
+
+static void cancel_check(struct hm_check *check)
+{
+    check->port_step = PORT_IDLE;
+    hm_probe_free(check->probe);
+    hm_probe_free(check->finished_probe);
+    check->probe = check->finished_probe = NULL;
+    if (check->run) {
+        check->killed = hm_command_cancel(check->run);
+        check->run = NULL;
+    }
+}
+
+static bool is_running(const struct hm_check *check)
+{
+    return check->probe || check->run;
+}
+
+static bool is_reading_body(const struct hm_check *check)
+{
+    return check->finished_probe && hm_probe_is_open(check->finished_probe);
+}
+
+static bool waits_for_scan(const struct hm_check *check)
+{
+    return check->port_step == PORT_QUEUED || check->port_step == PORT_SCANNING;
+}
+
+/* Has the cancelled command ended? False: it hangs in the kernel, for example on a network file
+ * system that is gone. */
+static bool has_ended(struct hm_check *check, int wait_ms)
+{
+    if (check->killed >= 0 && hm_command_has_ended(check->killed, wait_ms)) {
+        check->killed = -1;
+    }
+    return check->killed < 0;
+}
+
+void hm_check_free(struct hm_check *check)
+{
+    if (!check) {
+        return;
+    }
+    hm_check_free(check->next_of_service);
+    cancel_check(check);
+    if (!has_ended(check, KILL_WAIT_MS)) {
+        close(check->killed);
+    }
+    struct hm_check **at = &check->checks->first;
+    while (*at != check) {
+        at = &(*at)->next;
+    }
+    *at = check->next;
+    hm_check_plan_fini(&check->plan);
+    hm_free(check);
+}
+
+static bool is_same_text(const char *a, const char *b)
+{
+    return a && b ? strcmp(a, b) == 0 : a == b;
+}
+
+/* Returns true if `check` matches the first check of the plan. */
+static bool matches_plan(const struct hm_check *check, const struct hm_check_plan *plan,
+                         const struct hm_addr *addr)
+{
+    const struct hm_check_plan *own = &check->plan;
+    struct hm_addr to = addr_to_check(plan, addr);
+    bool same_kind = own->listens == plan->listens && own->udp_only == plan->udp_only &&
+                     own->reported == plan->reported && is_same_text(own->command, plan->command);
+    bool same_http = is_same_text(own->path, plan->path) && is_same_text(own->host, plan->host) &&
+                     own->status == plan->status && own->tls == plan->tls;
+    bool same_grpc = is_same_text(own->grpc_service, plan->grpc_service);
+    bool same_timing = own->every_ms == plan->every_ms && own->timeout_ms == plan->timeout_ms &&
+                       own->gone_ms == plan->gone_ms;
+    bool same_thresholds = own->fall == plan->fall && own->rise == plan->rise;
+    bool same_target = is_same_text(own->id, plan->id) && hm_addr_equal(&check->addr, &to);
+    return same_kind && same_http && same_grpc && same_timing && same_thresholds && same_target;
+}
+
+bool hm_check_matches_plan(const struct hm_check *check, const struct hm_check_plan *plan,
+                           const struct hm_addr *addr)
+{
+    return matches_plan(check, plan, addr) && !check->next_of_service == !plan->next &&
+           (!plan->next || hm_check_matches_plan(check->next_of_service, plan->next, addr));
+}
+
+void hm_check_inherit(struct hm_check *check, const struct hm_check *before)
+{
+    for (; check; check = check->next_of_service) {
+        for (const struct hm_check *old = before; old; old = old->next_of_service) {
+            if (matches_plan(check, &old->plan, &old->addr)) {
+                check->health = old->health;
+                check->reported = old->reported;
+                check->is_timed_out = old->is_timed_out;
+                check->has_error = old->has_error;
+                check->last_pass_at = old->last_pass_at;
+                memcpy(check->why, old->why, sizeof check->why);
+            }
+        }
+    }
+}
+
+enum hm_health hm_check_health(const struct hm_check *check)
+{
+    enum hm_health health = check->health;
+    for (check = check->next_of_service; check && health < HM_HEALTH_FAILING;
+         check = check->next_of_service) {
+        /* Ignore a port that was never open if another check passes. */
+        if (check->health >= HM_HEALTH_FAILING ||
+            (check->health == HM_HEALTH_UNKNOWN && !check->plan.listens)) {
+            health = check->health;
+        }
+    }
+    return health;
+}
+
+bool hm_check_is_closed(const struct hm_check *check)
+{
+    return check && (check->health == HM_HEALTH_CLOSED ||
+                     (check->plan.listens && check->health == HM_HEALTH_FAILING) ||
+                     hm_check_is_closed(check->next_of_service));
+}
+
+bool hm_check_is_timed_out(const struct hm_check *check)
+{
+    return check && (check->is_timed_out || hm_check_is_timed_out(check->next_of_service));
+}
+
+/* Returns the health after a reported failure. An application that reports its own failure gets
+ * no traffic, even as the only instance. */
+static enum hm_health reported_health(const struct hm_check *check)
+{
+    return check->plan.every_ms == HM_CHECK_REPORTED_ONCE ? check->reported : HM_HEALTH_UNKNOWN;
+}
+
+void hm_check_assume_health(struct hm_check *check, enum hm_health health)
+{
+    for (; check; check = check->next_of_service) {
+        if (check->health == HM_HEALTH_UNKNOWN) {
+            if (check->plan.listens) {
+                check->checks->awaits_scan = true;
+                check->health = HM_HEALTH_FAILING;
+            } else if (check->reported >= HM_HEALTH_FAILING) {
+                check->health = reported_health(check);
+            } else {
+                check->health = health;
+            }
+        }
+    }
+}
+
+void hm_check_wait(struct hm_check *check, bool waits)
+{
+    for (; check; check = check->next_of_service) {
+        check->awaits_pass = waits && hm_module_io(check->checks->ctx) && !check->plan.reported &&
+                             !(check->plan.listens && check->health == HM_HEALTH_UNKNOWN);
+        if (check->awaits_pass) {
+            /* The running check may have been answered before the wait began. */
+            cancel_check(check);
+            check->next_at = hm_module_now(check->checks->ctx);
+        }
+    }
+}
+
+bool hm_check_waits(const struct hm_check *check)
+{
+    return check && (check->awaits_pass || hm_check_waits(check->next_of_service));
+}
+
+static bool was_never_open(const struct hm_check *check)
+{
+    return check->plan.listens && check->health == HM_HEALTH_UNKNOWN;
+}
+
+static bool has_passed(const struct hm_check *check)
+{
+    if (was_never_open(check)) {
+        return !check->awaits_pass;
+    }
+    /* A changed check inherits the service's health before its first run. */
+    bool is_confirmed = (check->passes > 0 && !waits_for_scan(check)) || check->plan.reported;
+    return check->health == HM_HEALTH_PASSING && is_confirmed && !check->awaits_pass &&
+           !check->is_result_pending;
+}
+
+void hm_check_request_result(struct hm_check *check, uint32_t timeout_ms)
+{
+    for (; check && hm_module_io(check->checks->ctx); check = check->next_of_service) {
+        if (was_never_open(check) || check->plan.reported || check->plan.timeout_ms > timeout_ms) {
+            continue;
+        }
+        check->is_result_pending = true;
+        /* An additional run must not shorten the time that `fall` or `rise` require. */
+        bool is_changing =
+            check->health == HM_HEALTH_PASSING ? check->fails > 0 : check->passes > 0;
+        if (!is_changing && !is_running(check)) {
+            check->next_at = hm_module_now(check->checks->ctx);
+        }
+    }
+}
+
+bool hm_check_is_result_pending(const struct hm_check *check)
+{
+    return check &&
+           (check->is_result_pending || hm_check_is_result_pending(check->next_of_service));
+}
+
+const struct hm_check *hm_check_find_not_passing(const struct hm_check *check)
+{
+    while (check && has_passed(check)) {
+        check = check->next_of_service;
+    }
+    return check;
+}
+
+const char *hm_check_failure_reason(const struct hm_check *check)
+{
+    return check->why;
+}
+
+const struct hm_check *hm_check_next(const struct hm_check *check)
+{
+    return check->next_of_service;
+}
+
+bool hm_check_is_gone(const struct hm_check *check, hm_ms now)
+{
+    return check && ((check->plan.gone_ms && now >= check->last_pass_at + check->plan.gone_ms) ||
+                     hm_check_is_gone(check->next_of_service, now));
+}
+
+static void log_check(const struct hm_check *check, enum hm_log_level level, const char *event,
+                      const char *why)
+{
+    hm_module_log(check->checks->ctx, level, event, "service=%s addr=%s%s%s%s", check->name.text,
+                  HM_ADDR_TEXT(&check->addr), *why ? " reason=\"" : "", why, *why ? "\"" : "");
+}
+
+static void set_health(struct hm_check *check, enum hm_health health)
+{
+    check->health = health;
+    check->checks->changed = true;
+}
+
+/* Takes the result of a check into account. A service whose health is unknown needs a single pass,
+ * whatever `rise` says. */
+static void handle_result(struct hm_check *check, bool passed, const char *why)
+{
+    const char *id = check->plan.id && !passed ? check->plan.id : "";
+    snprintf(check->why, sizeof check->why, "%.200s%s%s", id, *id ? ": " : "", passed ? "" : why);
+    if (passed) {
+        check->last_pass_at = hm_module_now(check->checks->ctx);
+    }
+    if (!passed && check->is_result_pending && check->passes > 0 && !check->awaits_pass) {
+        check->next_at += check->plan.every_ms; /* the early run replaces the next regular run */
+    }
+    check->is_result_pending = false;
+    check->passes = passed ? check->passes + 1 : 0;
+    check->fails = passed ? 0 : check->fails + 1;
+    if (passed && (check->health == HM_HEALTH_UNKNOWN ||
+                   (check->health >= HM_HEALTH_FAILING && check->passes >= check->plan.rise))) {
+        bool has_changed = !check->plan.listens || check->health == HM_HEALTH_FAILING;
+        set_health(check, HM_HEALTH_PASSING);
+        if (has_changed) {
+            log_check(check, HM_LOG_INFO, "check passed", "");
+        }
+    } else if (!passed && check->health == HM_HEALTH_PASSING && check->fails >= check->plan.fall) {
+        set_health(check, HM_HEALTH_FAILING);
+        log_check(check, HM_LOG_WARN, "check failed", why);
+    } else if (check->health == HM_HEALTH_UNKNOWN && check->fails == check->plan.fall) {
+        /* A starting container initially reports a failure, so that is only informational. */
+        log_check(check, check->plan.reported ? HM_LOG_INFO : HM_LOG_WARN, "check has never passed",
+                  why);
+    }
+    if (passed && check->awaits_pass && check->health == HM_HEALTH_PASSING) {
+        check->awaits_pass = false;
+        check->checks->changed = true;
+    }
+}
+
+bool hm_check_report(struct hm_check *check, const char *id, enum hm_health health, const char *why)
+{
+    while (check &&
+           !(check->plan.reported && strcmp(id, check->plan.id ? check->plan.id : "") == 0)) {
+        check = check->next_of_service;
+    }
+    if (check) {
+        check->next_at = ttl_expiry(check);
+        check->reported = health;
+        handle_result(check, health == HM_HEALTH_PASSING, why);
+        if (check->health == HM_HEALTH_FAILING) {
+            set_health(check, reported_health(check));
+        }
+    }
+    return check;
+}
+
+static void handle_timeout(struct hm_check *check)
+{
+    /* An application that reports an error and then falls silent may be shutting down. */
+    bool was_passing = check->health == HM_HEALTH_PASSING && !check->has_error;
+    cancel_check(check);
+    handle_result(check, false, "timed out");
+    if (was_passing && check->health == HM_HEALTH_FAILING && !check->plan.listens) {
+        check->is_timed_out = true;
+    }
+}
+
+static void end_check(void *user, bool passed, const char *why)
+{
+    struct hm_check *check = user;
+    check->finished_probe = check->probe;
+    check->probe = NULL;
+    check->run = NULL;
+    check->has_error = !passed;
+    handle_result(check, passed, why);
+    if (check->is_timed_out && (!passed || check->health == HM_HEALTH_PASSING)) {
+        check->is_timed_out = false;
+        check->checks->changed = true;
+    }
+    hm_module_wake(check->checks->ctx, 0);
+}
+
+/* Returns the next start time, at most one interval after `now`. Each check has a different
+ * phase, spread evenly by the golden ratio, so that checks do not all start together. */
+static hm_ms next_start(const struct hm_check *check, hm_ms now)
+{
+    uint64_t every = check->plan.every_ms;
+    uint64_t moment = (uint32_t)(check->number * 2654435769u) * every >> 32;
+    if (check->plan.listens) {
+        moment = 0; /* one scan serves all port checks */
+    }
+    return now + every - (now + every - moment) % every;
+}
+
+/* Starts a check. If a previously open port has no listener, a connection is attempted, because
+ * the kernel may forward it to a container. No local application sees that connection. */
+static void start_check(struct hm_check *check, hm_ms now)
+{
+    const char *why;
+    check->next_at = next_start(check, now);
+    cancel_check(check);
+    const struct hm_module_io *io = hm_module_io(check->checks->ctx);
+    if (check->plan.reported) {
+        check->next_at = ttl_expiry(check);
+        handle_result(check, false, "TTL expired without a status update");
+        return;
+    }
+    if (check->plan.listens && (check->listening || check->health == HM_HEALTH_UNKNOWN)) {
+        if (check->listening) {
+            handle_result(check, true, "");
+        }
+        return;
+    }
+    if (check->plan.udp_only) {
+        handle_result(check, false, "no UDP socket is listening on the port");
+        return;
+    }
+    if (!has_ended(check, 0)) {
+        /* The command was killed only recently. */
+        if (now < check->deadline + check->plan.timeout_ms) {
+            check->next_at = now + KILL_WAIT_MS;
+        } else {
+            handle_result(check, false, "the command did not exit after SIGKILL");
+        }
+        return;
+    }
+    check->deadline = now + check->plan.timeout_ms;
+    if (check->plan.command) {
+        check->run = hm_command_start(io, &check->addr, &check->name, check->plan.command,
+                                      end_check, check, &why);
+    } else {
+        check->probe = hm_probe_start(io, &check->addr, &check->plan, end_check, check, &why);
+    }
+    if (!is_running(check)) {
+        handle_result(check, false, why);
+    }
+}
+
+static bool is_due(const struct hm_check *check, hm_ms now)
+{
+    return !is_running(check) && !waits_for_scan(check) && now >= check->next_at;
+}
+
+static struct hm_port_query build_port_query(const struct hm_check *check)
+{
+    struct hm_port_query query = {
+        .addrs = {check->addr}, .addr_count = 1, .udp_only = check->plan.udp_only};
+    if (hm_addr_same_ip(&check->addr, &check->checks->address)) {
+        query.addrs[query.addr_count] = check->checks->other_address;
+        query.addrs[query.addr_count++].port = check->addr.port;
+    }
+    return query;
+}
+
+/* Decides a port check by a lookup, or queues the check for a scan. */
+static void look_up_port(struct hm_check *check, hm_ms now)
+{
+    const struct hm_checks *checks = check->checks;
+    struct hm_port_query query = build_port_query(check);
+    bool is_open = hm_port_scanner_look_up(checks->scanner, &query);
+    bool is_about_to_fail = check->health == HM_HEALTH_PASSING && check->fails > 0;
+    bool is_awaited = check->awaits_pass || check->is_result_pending || checks->awaits_scan;
+    bool is_urgent = check->listening || is_about_to_fail || is_awaited;
+    if (!is_open && (is_urgent || now >= checks->rescan_at)) {
+        check->port_step = PORT_QUEUED;
+    } else {
+        check->port_step = PORT_DECIDED;
+        check->listening = is_open;
+    }
+}
+
+/* Starts one scan for all queued checks, unless a scan is running. */
+static void start_scan(struct hm_checks *checks, hm_ms now)
+{
+    struct hm_port_query *queries = NULL;
+    size_t count = 0;
+    if (checks->scan_started_at != HM_NEVER) {
+        return;
+    }
+    for (struct hm_check *check = checks->first; check; check = check->next) {
+        if (check->port_step == PORT_QUEUED) {
+            check->port_step = PORT_SCANNING;
+            check->query_index = count;
+            HM_APPEND(queries, count) = build_port_query(check);
+        }
+    }
+    if (count > 0) {
+        checks->scan_started_at = now;
+        hm_port_scanner_start(checks->scanner, queries, count);
+    }
+}
+
+/* Applies the results of a finished scan. After a failed scan, the previous results remain. */
+static void collect_scan(struct hm_checks *checks, hm_ms now)
+{
+    struct hm_port_scan scan;
+    uint32_t wait_ms = checks->awaits_scan ? FIRST_SCAN_WAIT_MS : 0;
+    if (checks->scan_started_at == HM_NEVER ||
+        !hm_port_scanner_collect(checks->scanner, wait_ms, &scan)) {
+        return;
+    }
+    if (checks->scan_started_at >= checks->rescan_at) { /* urgent scans do not extend a pause */
+        checks->rescan_at =
+            now + hm_min(scan.cpu_us * RESCAN_PAUSE_FACTOR / 1000, RESCAN_PAUSE_MS_MAX);
+    }
+    checks->scan_started_at = HM_NEVER;
+    for (struct hm_check *check = checks->first; check; check = check->next) {
+        if (check->port_step == PORT_SCANNING) {
+            check->port_step = PORT_DECIDED;
+            if (scan.queries) {
+                check->listening = scan.queries[check->query_index].is_open;
+            }
+        }
+    }
+}
+
+static void advance_port_checks(struct hm_checks *checks, hm_ms now)
+{
+    for (struct hm_check *check = checks->first; check; check = check->next) {
+        if (check->plan.listens && is_due(check, now)) {
+            look_up_port(check, now);
+        }
+    }
+    collect_scan(checks, now);
+    start_scan(checks, now);
+    collect_scan(checks, now);
+    checks->awaits_scan = false;
+    if (checks->scan_started_at != HM_NEVER) {
+        hm_ms interval_ms = now - checks->scan_started_at + SCAN_POLL_MS_MIN;
+        checks->scan_poll_at = now + hm_min(interval_ms, SCAN_POLL_MS_MAX);
+    }
+}
+
+bool hm_checks_tick(struct hm_checks *checks, hm_ms now)
+{
+    if (!hm_module_io(checks->ctx)) {
+        return false;
+    }
+    for (struct hm_check *check = checks->first; check; check = check->next) {
+        if (is_running(check) && now >= check->deadline) {
+            handle_timeout(check);
+        } else if (is_reading_body(check) && now >= check->deadline) {
+            cancel_check(check);
+        }
+    }
+    advance_port_checks(checks, now);
+    for (struct hm_check *check = checks->first; check; check = check->next) {
+        if (is_due(check, now)) {
+            start_check(check, now);
+        }
+    }
+    bool changed = checks->changed;
+    checks->changed = false;
+    return changed;
+}
+
+hm_ms hm_checks_deadline(const struct hm_checks *checks)
+{
+    hm_ms soonest = HM_NEVER;
+    if (!hm_module_io(checks->ctx)) {
+        return HM_NEVER;
+    }
+    for (const struct hm_check *check = checks->first; check; check = check->next) {
+        hm_ms at = is_running(check) ? check->deadline : check->next_at;
+        if (is_reading_body(check)) {
+            at = hm_min(at, check->deadline);
+        }
+        if (!waits_for_scan(check)) {
+            soonest = hm_min(at, soonest);
+        }
+    }
+    if (checks->scan_started_at != HM_NEVER) {
+        soonest = hm_min(checks->scan_poll_at, soonest);
+    }
+    return soonest;
+}

@@ -1,0 +1,123 @@
+/* The `host` role, which registers this machine's services with the cluster. */
+#pragma once
+
+#include "modules/roles/host/container_check.h"
+#include "modules/roles/host/settings.h"
+
+#include <string.h>
+
+struct hm_host {
+    struct hm_module_ctx *ctx;
+    /* Its services also include the services announced by command. */
+    struct hm_host_settings settings;
+    struct hm_checks checks;
+    /* The whole host is drained, including services announced later, until all services are
+     * undrained. */
+    bool drain_all;
+    struct hm_drained_service *exceptions; /* services whose state differs from `drain_all` */
+    uint32_t exceptions_count;             /* at most HM_HOST_SERVICES_MAX */
+    struct hm_health_wait *health_waits;   /* requests that wait for a health check */
+    size_t health_wait_count;
+    struct hm_buf saved_check_states; /* the last stored node_passed message */
+    uint64_t machine_start;           /* changes with every boot of the machine */
+    struct hm_buf temporary;          /* the last stored node_temporary message */
+    struct hm_buf announced;          /* the last stored node_announcements message */
+    struct hm_buf refusals;           /* the last encoded `refusals` message; empty: none */
+    const struct hm_host_extension *extension; /* NULL if the extension's module is not installed */
+    void *extension_state;
+    /* Some services passed, or were temporary, before the restart; nothing is published until it is
+     * known whether this node is still the same member. Set only at the start: a change report
+     * relies on `version` being 0 while this flag is set. */
+    bool undecided;
+    uint64_t version; /* version of the host config that was published last; 0: none yet */
+};
+
+/* A decoded request. */
+struct hm_host_request {
+    const struct hm_message *message;
+    uint64_t token;
+    bool is_privileged; /* the request is privileged; see hm_request_is_privileged */
+};
+
+/* Publishes the host's current services. Returns the config version that contains them. */
+uint64_t hm_host_publish(struct hm_host *host);
+/* Carries a service's state over a reload or re-announcement (`before` is NULL for a new
+ * service): the drain state, the check if it is unchanged, and otherwise the health. Adding a
+ * check therefore does not take a service out of rotation. */
+void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
+                        struct hm_host_service *after);
+/* Announces a service, replacing any with the same identity. A custom address requires
+ * `is_privileged`. If the service is rejected, returns NULL and sets `status` and `why`. */
+struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_service *service,
+                                         bool is_privileged, enum hm_status *status,
+                                         struct hm_buf *why);
+/* Returns a description such as "container shop-1" if a container label announced the service,
+ * or NULL. */
+static inline const char *hm_host_container(const struct hm_host_service *own)
+{
+    const char *id = own->plan.reported ? own->plan.id : NULL;
+    return id && strncmp(id, HM_CHECK_CONTAINER, strlen(HM_CHECK_CONTAINER)) == 0 ? id : NULL;
+}
+/* Schedules a tick for the next deadline. */
+void hm_host_wake(struct hm_host *host);
+/* Stores the announcements that survive a restart. */
+void hm_host_save_announcements(struct hm_host *host);
+/* Restores the services that were announced before the restart. A service that is in the
+ * configuration now is dropped: from now on the configuration alone decides. */
+enum hm_status hm_host_load_announcements(struct hm_host *host, struct hm_buf *error);
+/* Restores an announcement after a reload or restart, and takes ownership of `own`. Drops it if
+ * the list is full, or if the configuration now defines the service; returns true in the latter
+ * case. */
+bool hm_host_restore_announcement(struct hm_host *host, struct hm_host_service *own);
+/* Removes expired announcements. Returns true if there were any. */
+bool hm_host_expire(struct hm_host *host, hm_ms now);
+/* Persists `message` in `file`, unless it equals `stored`, the cached content of the file. */
+void hm_host_save_if_changed(struct hm_host *host, const char *file,
+                             const struct hm_message *message, struct hm_buf *stored);
+/* Stores which services pass, if that has changed. */
+void hm_host_save_check_states(struct hm_host *host);
+/* Restore the health from before a restart. hm_host_load_check_states loads it at startup. Call
+ * hm_host_restore_check_states until it returns true: it is then known whether the node is still
+ * the same member, and if so, the services are marked as passing. */
+void hm_host_load_check_states(struct hm_host *host);
+bool hm_host_restore_check_states(struct hm_host *host);
+/* The equivalents for announcements with a TTL, which hm_host_restore_check_states restores. */
+void hm_host_save_temporary(struct hm_host *host);
+void hm_host_load_temporary(struct hm_host *host);
+void hm_host_restore_temporary(struct hm_host *host, uint64_t joined);
+/* Loads the persisted drain state, which can include services that are not announced yet. */
+void hm_host_load_drains(struct hm_host *host);
+/* Clears the drain state of ports that the service no longer uses. A container engine may later
+ * assign such a port to a container that was never drained. */
+void hm_host_forget_unused_drains(struct hm_host *host, const struct hm_name *name);
+bool hm_host_is_drained(const struct hm_host *host, const struct hm_host_service *own);
+void hm_host_set_drained(struct hm_host *host, const struct hm_host_service *own, bool draining);
+/* Drains or undrains all services. With `keeps`, the state persists across restarts. */
+void hm_host_drain_all(struct hm_host *host, bool draining, bool keeps);
+/* Returns true if the machine is shutting down. The systemd unit creates this marker, which does
+ * not survive a reboot, and then drains the host before its services stop. */
+bool hm_host_is_machine_shutting_down(void);
+/* Returns true if the instance has the service, port and address of `selector`. A field that is
+ * not set matches any instance. */
+bool hm_host_is_selected(const struct hm_host *host, const struct hm_host_service *instance,
+                         const struct hm_change_instance *selector);
+/* Publishes an announcement or an undrain, and replies with a change report once the checks of the
+ * selected instances have a result. An undrain fails with HM_TIMEOUT unless the previously drained
+ * instances pass a new check within the timeout of `selector`. `addr` and `warning` (NULL: none)
+ * are copied into the report. */
+void hm_host_report_after_checks(struct hm_host *host, const struct hm_host_request *request,
+                                 const struct hm_change_instance *selector,
+                                 const struct hm_addr *addr, const char *warning);
+/* Answers the requests whose checks have a result, or which have waited too long. Call it after
+ * the results have been published. */
+void hm_host_tick_health_waits(struct hm_host *host);
+hm_ms hm_host_health_waits_deadline(const struct hm_host *host);
+void hm_host_free_health_waits(struct hm_host *host);
+/* Returns the service's custom address, or else the host's first address, with the service's
+ * port. */
+struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service *service);
+
+/* Handles the requests announce, withdraw and drain; HM_NOT_FOUND for others. */
+enum hm_status hm_host_request(struct hm_module_ctx *ctx, const struct hm_request *request);
+/* Like hm_host_request, for a decoded request. With token 0, no reply is sent. */
+enum hm_status hm_host_apply_request(struct hm_host *host, const struct hm_host_request *request);

@@ -1,0 +1,254 @@
+"""A mock node with role http, for tests of the web UI. It returns the responses that a test configures."""
+
+import http.server
+import json
+import queue
+import re
+import sys
+import threading
+import time
+
+from paths import ROOT
+
+sys.path.append(str(ROOT / "modules"))
+from embed import read_page  # noqa: E402
+
+PAGE = read_page(ROOT / "modules/roles/http/page/index.html")
+START = 1_790_000_000
+
+
+def documented_headers():
+    """Those that the comment at the top of the page asks for."""
+    comment = PAGE.decode().split("-->")[0]
+    return re.findall(r"^    ([A-Z][\w-]+): (.+)$", comment, re.M)
+
+
+def stamp(ms):
+    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(ms / 1000)) + f".{ms % 1000:03d}Z"
+
+
+class Mock(http.server.ThreadingHTTPServer):
+    daemon_threads = True
+
+    def __init__(self, streams=True, token=None):
+        super().__init__(("127.0.0.1", 0), Answer)
+        self.url = f"http://127.0.0.1:{self.server_port}/"
+        self.streams, self.token, self.silent = streams, token, False
+        self.readers = []
+        self.events, self.members, self.services = [], [], []
+        self.zones = [{"zone": "corp.internal", "index": 9,
+                       "configured_by": [{"node": "dns-1", "failed": False}, {"node": "dns-2", "failed": False}]}]
+        self.verdict = ("OK", "healthy")
+        self.versions = [None]  # see list_services
+        self.vhosts = {}
+        self.splits = {}  # service: shares
+        self.causes = {}  # service: why it is unavailable
+        self.plugin_lists = {}  # path: response. A missing path returns 404, as without the plugin.
+        self.problems = []
+        self.traffic = {"services": [], "omitted": 0, "complete": True, "overflow": False,
+                        "nginx": [{"node": f"edge-{i}", "state": "ok", "window_ms": 60000} for i in (1, 2)]}
+        self.checks = []  # what the failing ones found
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+    def handle_error(self, request, client_address):
+        """A browser that goes is no error."""
+
+    # What happens in the cluster.
+
+    def happen(self, kind, host, summary, ago_s=0.0, **more):
+        event = {"index": len(self.events) + 1, "epoch": 1, "time": stamp(int((time.time() - ago_s) * 1000)),
+                 "origin": "0" * 32, "host": host, "kind": kind, "summary": summary, "text": "", **more}
+        self.events.append(event)
+        for reader in self.readers:
+            reader.put(event)
+        return event
+
+    def join(self, name, addr, role, state="alive", ago_s=3600.0):
+        event = self.happen("member_joined", name, f"{name} at {addr}:9610, {role}", ago_s,
+                            details={"addr": f"{addr}:9610", "roles": role.split("+")})
+        self.members.append({"name": name, "id": f"{event['index']:032x}", "addr": f"{addr}:9610",
+                             "roles": role.split("+"), "state": state, "boot": int(time.time() - ago_s),
+                             "joined": event["index"], "release": "2.0"})
+
+    def serve(self, service, host, addr, reason="", served=True, health="passing", ago_s=3500.0):
+        self.services.append({"service": service, "host": host, "addr": addr, "weight": 1, "health": health,
+                              "served": served, "reason": reason})
+        self.emit_service_events(host, ago_s)
+
+    def emit_service_events(self, host, ago_s):
+        states = {}
+        for one in self.services:
+            if one["host"] == host:
+                state = {"passing": "healthy", "unknown": "waiting", "failing": "failing"}[one["health"]]
+                is_draining = one["reason"] == "draining" and state != "failing"
+                states[f"{one['service']}:{one['addr'].rsplit(':', 1)[1]}"] = "draining" if is_draining else state
+        self.happen("host_changed", host, f"{host} has the services {', '.join(states)}", ago_s, details={"services": states})
+
+    def change_record(self, host, scope, key, ago_s=0.0, **facts):
+        """The summary deliberately differs from that of a real node, because the page must not parse it."""
+        self.happen("record_changed", host, " ".join([scope, key, *facts.values()]), ago_s,
+                    details={"records": [{"scope": scope, "key": key, **facts}]})
+
+    def change(self, service, host, served, reason, health, ago_s):
+        """An instance is as it was not before."""
+        one = next(one for one in self.services if (one["service"], one["host"]) == (service, host))
+        one.update(served=served, reason=reason, health=health)
+        self.emit_service_events(host, ago_s)
+
+    def fail(self, name, ago_s=0.0):
+        gone = next(m for m in self.members if m["name"] == name)
+        self.members.remove(gone)
+        self.services = [one for one in self.services if one["host"] != name]
+        if not name.endswith("-nginx"):
+            self.report("node_failed", "warning", name, f"node {name} is down", "Start or replace the node",
+                        f"hivemind token create --like {name}")
+        self.happen("member_failed", name, f"{name} at {gone['addr']}, {'+'.join(gone['roles'])}", ago_s,
+                    details={"addr": gone["addr"], "roles": gone["roles"]})
+
+    def shut_down(self, name, ago_s=0.0):
+        """The member is removed after a graceful stop."""
+        gone = next(m for m in self.members if m["name"] == name)
+        self.members.remove(gone)
+        self.services = [one for one in self.services if one["host"] != name]
+        self.report("node_stopped", "info", name, f"node {name} was shut down")
+        self.happen("member_stopped", name, f"{name} at {gone['addr']}, {'+'.join(gone['roles'])}", ago_s,
+                    details={"addr": gone["addr"], "roles": gone["roles"]})
+
+    def report(self, kind, severity, subject, title, detail="", command=""):
+        """Adds an entry to GET /problems. tests/system/node/test_problems.py tests which entries a real node returns."""
+        self.problems.append({"kind": kind, "severity": severity, "subject": subject, "title": title, "detail": detail,
+                              "command": command, "node": ""})
+
+    def holder(self, domain):
+        """Whose the name is."""
+        label, _, zone = domain.partition(".")
+        label = label.removeprefix("_")
+        found = ("host" if zone.startswith("host.") and any(m["name"] == label for m in self.members)
+                 else "vhost" if domain in self.vhosts
+                 else "service" if any(one["service"] == label for one in self.services) else "none")
+        return {"name": domain, "zone": "corp.internal", "holder": found, "records_of": None,
+                "service": self.vhosts.get(domain) or (label if found == "service" else None), "vhost_of": self.vhosts.get(domain)}
+
+    def list_services(self, since):
+        """GET /ui/services. A version is the position of a copy of all services in `versions`."""
+        current = {}
+        for one in list(self.services):
+            ip, port = one["addr"].rsplit(":", 1)
+            health = ["unknown", "passing", "failing"].index(one["health"])
+            condition = "draining" if one["reason"] == "draining" else "failing" if one["health"] == "failing" else \
+                "suspect" if one["reason"] == "suspect" else "healthy" if one["served"] else "waiting"
+            cause = self.causes.get(one["service"])
+            codes = f"{condition} unknown {'unavailable' if cause else 'unknown'} {cause or 'none'} 0 {self.splits.get(one['service'], '')}"
+            current.setdefault(one["service"], []).extend(
+                [f"{ip} {one['host']}", int(port), f"{one['weight']} {health} {one['served']:d} {codes}\n{one['reason']}"])
+        if current != self.versions[-1]:
+            self.versions.append(current)
+        earlier = self.versions[since]
+        changed = [name for name in {*earlier, *current} if earlier.get(name) != current.get(name)] if since else None
+        numbers = {}
+
+        def encode(value):
+            if isinstance(value, int):
+                return value
+            if value in numbers:
+                return numbers[value]
+            numbers[value] = len(numbers)
+            return value
+
+        services = [[name, *map(encode, values)] for name, values in current.items() if changed is None or name in changed]
+        return {"version": len(self.versions) - 1, "changed": changed, "services": services}
+
+    def answer(self, path, query):
+        if path == "/ui/services":
+            return self.list_services(int(query.get("since", 0)))
+        if path.endswith("/checks"):
+            return self.checks
+        if path == "/members":
+            return {"epoch": 1, "index": len(self.events), "members": self.members}
+        if path == "/problems":
+            return self.problems
+        if path == "/traffic":
+            return self.traffic
+        if path == "/zones":
+            return self.zones
+        if path == "/store":
+            return [{"dataset": "blog", "replica_count": 3, "replicas": [{"node": f"a{i}", "state": "ready"} for i in range(3)]}]
+        if path == "/control":
+            voters = [{"name": m["name"], "voter": True, "state": "leader" if "leader" in m["state"] else "follower"}
+                      for m in self.members if "voter" in m["state"]]
+            return {"status": "OK", "summary": f"quorum available with {len(voters)} voters", "term": 2, "nodes": voters}
+        if path.startswith("/dns/why/"):
+            return self.holder(path.removeprefix("/dns/why/"))
+        if path == "/status":
+            return {"status": self.verdict[0], "summary": self.verdict[1],
+                    "details": {"name": "control-1", "release": "1.2.0", "epoch": "1",
+                              "index": str(len(self.events)), "members": str(len(self.members))}}
+        if path == "/events":
+            first = max(1, int(query.get("from", 0)))
+            page = self.events[first - 1:first - 1 + int(query["max"])]
+            return {"events": page, "next": first + len(page)}
+        return self.plugin_lists.get(path)
+
+
+class Answer(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def log_message(self, *_):
+        pass
+
+    def send(self, code, kind, body, headers=()):
+        self.send_response(code)
+        if kind:
+            self.send_header("Content-Type", kind)
+        for header in headers:
+            self.send_header(*header)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def do_GET(self):
+        path, _, text = self.path.partition("?")
+        query = dict(part.partition("=")[::2] for part in text.split("&") if part)
+        node = self.server
+        if node.silent:
+            self.close_connection = True
+        elif path == "/":
+            self.send(200, "", PAGE, documented_headers())
+        elif node.token and self.headers.get("Authorization") != f"Bearer {node.token}":
+            self.send(401, "application/json", b'{"error": "a token is needed"}')
+        elif path == "/events" and node.streams and "event-stream" in self.headers.get("Accept", ""):
+            self.stream(int(query.get("from", 1)))
+        elif (found := node.answer(path, query)) is not None:
+            self.send(200, "application/json", json.dumps(found).encode())
+        else:
+            self.send(404, "application/json", b'{"error": "there is no such path"}')
+
+    def stream(self, first):
+        reader = queue.Queue()
+        self.server.readers.append(reader)
+        self.send_response(200)
+        self.send_header("Content-Type", "text/event-stream")
+        self.end_headers()
+        self.close_connection = True
+        for event in self.server.events[first - 1:]:
+            reader.put(event)
+        try:
+            while not self.server.silent:
+                try:
+                    event = reader.get(timeout=0.1)
+                    text = f"id: {event['epoch']}-{event['index']}\ndata: {json.dumps(event)}\n\n"
+                except queue.Empty:
+                    text = ":\n\n"
+                self.wfile.write(text.encode())
+                self.wfile.flush()
+        except OSError:
+            pass
+        finally:
+            self.server.readers.remove(reader)

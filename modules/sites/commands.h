@@ -1,0 +1,8 @@
+/* The commands `site`, `split` and `traffic`. */
+#pragma once
+
+#include <hivemind/command.h>
+
+extern const struct hm_cli_command hm_command_split, hm_command_traffic;
+/* The subcommands of `hivemind site`; NULL-terminated. */
+extern const struct hm_cli_command *const hm_site_commands[];

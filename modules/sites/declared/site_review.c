@@ -1,0 +1,165 @@
+#include "modules/sites/declared/site_review.h"
+
+#include "core/node/catalog/module_hosts.h"
+#include "core/node/catalog/service_index.h"
+#include "core/node/module_sites.h"
+#include "core/node/runtime/node_struct.h"
+#include "core/programs/hivemind/output/json.h"
+#include "modules/sites/declared/effect_text.h"
+#include "modules/sites/declared/login_support.h"
+#include "modules/sites/declared/site_requests.h"
+
+#include <hivemind/dns_zones.h>
+#include <hivemind/records.h>
+
+#define RECORD_WARNINGS_MAX 64u
+
+/* ---- DNS ---- */
+
+/* Returns false, and appends the reason, if the declaration would take the DNS name SERVICE.ZONE
+ * from the instances of another service. */
+static bool check_name(const struct hm_module_ctx *ctx, const struct hm_planned_name *planned,
+                       struct hm_buf *why)
+{
+    struct hm_bytes name = planned->name;
+    const uint8_t *dot = name.size ? memchr(name.data, '.', name.size) : NULL;
+    struct hm_name label;
+    if (planned->action != HM_SITE_DECLARE || !dot || !ctx->node->catalog ||
+        !hm_name_set(&label, (const char *)name.data, (size_t)(dot - name.data))) {
+        return true;
+    }
+    const struct hm_bytes zone = {dot + 1, name.size - label.size - 1};
+    bool is_service_name = hm_role_record(ctx, HM_SCOPE_ZONES, zone) &&
+                           hm_service_index_find(hm_catalog_offers(ctx->node->catalog), &label);
+    if (!is_service_name || hm_name_equal_nocase(&label, &planned->after.site.service)) {
+        return true;
+    }
+    if (hm_site_is_declared(hm_module_records(ctx), name) ||
+        hm_catalog_is_granted(ctx->node->catalog, name, &label)) {
+        return true; /* the name already resolves to nginx */
+    }
+    hm_buf_printf(why,
+                  "cannot declare %.*s: the name resolves to the instances of the service %s, "
+                  "whose clients would reach nginx instead. Nothing was changed. Use another name, "
+                  "or run `hivemind site apply` with --take-over",
+                  HM_TEXT(name), label.text);
+    return false;
+}
+
+/* Returns the type of a static record that selects the address of a name, or NULL. */
+static const char *find_address_record(const struct hm_module_ctx *ctx, struct hm_bytes name)
+{
+    static const struct {
+        uint16_t number;
+        const char *name;
+    } types[] = {{1, "A"}, {28, "AAAA"}, {5, "CNAME"}};
+    char text[HM_DOMAIN_MAX + 1];
+    if (!hm_text_copy(name, text, sizeof text)) {
+        return NULL;
+    }
+    char *zone = text;
+    while (!hm_role_record(ctx, HM_SCOPE_ZONES, hm_bytes_of_text(zone))) {
+        zone = strchr(zone, '.');
+        if (!zone) {
+            return NULL;
+        }
+        zone++;
+    }
+    if (zone > text) {
+        zone[-1] = '\0';
+    }
+    HM_EACH(types, HM_COUNT(types), type) {
+        if (hm_dns_zone_has_static_record(ctx, zone, zone > text ? text : "@", type->number)) {
+            return type->name;
+        }
+    }
+    return NULL;
+}
+
+static json_t *warn_of_static_records(const struct hm_module_ctx *ctx,
+                                      const struct hm_site_batch *batch)
+{
+    json_t *warnings = json_array();
+    HM_EACH(batch->names, batch->name_count, planned) {
+        bool is_new = planned->action == HM_SITE_DECLARE &&
+                      !hm_role_record(ctx, HM_SCOPE_VHOSTS, planned->name);
+        const char *type = is_new ? find_address_record(ctx, planned->name) : NULL;
+        if (type && json_array_size(warnings) < RECORD_WARNINGS_MAX) {
+            json_array_append_new(
+                warnings,
+                json_sprintf("%.*s has a static %s record, but resolves to nginx while the name is "
+                             "declared, unless the zone's `sources` prefer static records. To keep "
+                             "the record, use another name",
+                             HM_TEXT(planned->name), type));
+        }
+    }
+    return warnings;
+}
+
+/* ---- the comparison ---- */
+
+struct instance_listener {
+    hm_instance_visitor *visitor;
+    void *context;
+};
+
+static void pass_instance(void *context, const struct hm_module_instance *instance)
+{
+    const struct instance_listener *listener = context;
+    listener->visitor(listener->context, hm_module_hosts_service(instance));
+}
+
+static void visit_instances(const void *ctx, const struct hm_name *service,
+                            hm_instance_visitor *visitor, void *context)
+{
+    hm_module_instances(ctx, service, pass_instance, &(struct instance_listener){visitor, context});
+}
+
+static json_t *describe_refusal(enum hm_status status, struct hm_bytes reason, json_int_t change)
+{
+    return json_pack("{s:i, s:o, s:I}", "status", (int)status, "reason", hm_json_text(reason),
+                     "change", change);
+}
+
+static json_t *review_request(const struct hm_module_ctx *ctx,
+                              const struct hm_request_sites *request)
+{
+    HM_LOCAL(hm_site_preview, preview);
+    HM_LOCAL(hm_site_effects, effects);
+    HM_LOCAL(hm_buf, why);
+    const struct hm_site_batch *batch = &preview.batch;
+    if (!hm_site_preview_make(&preview, hm_module_state_machine(ctx), request)) {
+        const struct hm_site_refusal *refusal = &batch->refusal;
+        /* The reason of the state machine has no room for the advice. */
+        if (refusal->code != HM_SITE_REFUSAL_NOT_ALLOWED ||
+            !hm_module_vhost_is_denied(ctx, refusal->name, &why)) {
+            hm_buf_set(&why, hm_buf_view(&batch->reason));
+        }
+        return describe_refusal(batch->status, hm_buf_view(&why),
+                                refusal->name.size ? (json_int_t)refusal->change : -1);
+    }
+    HM_EACH(batch->names, batch->name_count, planned) {
+        if (!request->take_over && !check_name(ctx, planned, &why)) {
+            return describe_refusal(HM_CONFLICT, hm_buf_view(&why), planned->change);
+        }
+    }
+    hm_sites_compare(hm_module_records(ctx), &preview,
+                     &(struct hm_instance_source){visit_instances, ctx}, &effects);
+    json_t *list = hm_site_effects_to_json(&effects);
+    json_t *warnings = warn_of_static_records(ctx, batch);
+    hm_login_support_review(ctx, batch, list, warnings);
+    return json_pack("{s:o, s:o}", "effects", list, "warnings", warnings);
+}
+
+void hm_site_review_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, body);
+    struct hm_sites_command command;
+    if (!hm_site_requests_accept(ctx, request, &arena, &command)) {
+        return;
+    }
+    json_auto_t *review = review_request(ctx, &command.request);
+    hm_json_append(review, JSON_COMPACT, &body);
+    hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
+}

@@ -1,0 +1,85 @@
+#include "modules/sites/files/site_difference.h"
+
+static void describe_route(const struct hm_declared_route *route, struct hm_buf *out)
+{
+    hm_buf_append(out, route->prefix.data, route->prefix.size);
+    if (route->service.size) {
+        hm_buf_printf(out, " -> %s", route->service.text);
+    }
+    if (route->strip) {
+        hm_buf_append_text(out, " (strip)");
+    }
+    if (!route->omits_allow) {
+        hm_buf_printf(out, ", allow %.*s", HM_TEXT(hm_site_spell_allow(route->allow)));
+    }
+    if (route->redirect.size) {
+        hm_buf_printf(out, ", redirect to %.*s", HM_TEXT(route->redirect));
+    }
+    hm_site_options_describe(&route->options, ", ", out);
+}
+
+static void add_rule(json_t *rules, const char *kind, struct hm_bytes value)
+{
+    HM_LOCAL(hm_buf, line);
+    hm_buf_printf(&line, "%s %.*s", kind, HM_TEXT(value));
+    json_object_set_new(rules, hm_buf_text(&line), json_true());
+}
+
+static void add_options(json_t *rules, const struct hm_site_options *options)
+{
+    HM_LOCAL(hm_buf, text);
+    hm_site_options_describe(options, "\n", &text);
+    struct hm_bytes rest = hm_buf_view(&text);
+    for (struct hm_bytes line; hm_text_line(&rest, &line);) {
+        if (line.size) {
+            HM_LOCAL(hm_buf, rule);
+            hm_buf_set(&rule, line);
+            json_object_set_new(rules, hm_buf_text(&rule), json_true());
+        }
+    }
+}
+
+/* Returns a new object whose keys are the rules. `site` may be NULL. */
+static json_t *collect_rules(const struct hm_site_declaration *site)
+{
+    json_t *rules = json_object();
+    if (!site) {
+        return rules;
+    }
+    if (site->service.size) {
+        add_rule(rules, "service", hm_name_bytes(&site->service));
+    }
+    add_rule(rules, "allow", hm_site_spell_allow(site->allow));
+    add_options(rules, &site->options);
+    HM_EACH(site->redirects, site->redirects_count, redirect) {
+        add_rule(rules, "redirect from", redirect->name);
+    }
+    HM_EACH(site->routes, site->routes_count, route) {
+        HM_LOCAL(hm_buf, text);
+        describe_route(route, &text);
+        add_rule(rules, "route", hm_buf_view(&text));
+    }
+    return rules;
+}
+
+static void list_extra_rules(json_t *rules, const json_t *other, char sign, json_t *lines)
+{
+    const char *rule;
+    json_t *value;
+    json_object_foreach(rules, rule, value) {
+        if (!json_object_get(other, rule)) {
+            json_array_append_new(lines, json_sprintf("%c %s", sign, rule));
+        }
+    }
+}
+
+json_t *hm_site_list_differences(const struct hm_site_declaration *before,
+                                 const struct hm_site_declaration *after)
+{
+    json_auto_t *old_rules = collect_rules(before);
+    json_auto_t *new_rules = collect_rules(after);
+    json_t *lines = json_array();
+    list_extra_rules(old_rules, new_rules, '-', lines);
+    list_extra_rules(new_rules, old_rules, '+', lines);
+    return lines;
+}

@@ -1,0 +1,181 @@
+#include "modules/sites/files/site_plan.h"
+
+#include "core/programs/hivemind/output/json.h"
+#include "modules/sites/files/site_difference.h"
+
+/* ---- the scope of a token ---- */
+
+static bool check_subject(const struct hm_site_policy *policy, struct hm_bytes subject,
+                          bool is_vhost, struct hm_buf *why)
+{
+    char text[HM_DOMAIN_MAX + 1];
+    if (!policy->covers || subject.size == 0) {
+        return true;
+    }
+    if (hm_text_copy(subject, text, sizeof text) &&
+        policy->covers(policy->context, text, is_vhost)) {
+        return true;
+    }
+    hm_buf_printf(why, "this token cannot modify the %s %.*s; add that name to the token's scopes",
+                  is_vhost ? "virtual host" : "service", HM_TEXT(subject));
+    return false;
+}
+
+/* Returns true if the caller may change all names and services of the site. */
+static bool check_scope(const struct hm_site_policy *policy, const struct hm_site_declaration *site,
+                        struct hm_buf *why)
+{
+    return check_subject(policy, site->name, true, why) &&
+           check_subject(policy, hm_name_bytes(&site->service), false, why) &&
+           check_subject(policy, hm_name_bytes(&site->options.login.service), false, why) &&
+           !HM_FIND(site->redirects, site->redirects_count, redirect,
+                    !check_subject(policy, redirect->name, true, why)) &&
+           !HM_FIND(site->routes, site->routes_count, route,
+                    !check_subject(policy, hm_name_bytes(&route->service), false, why) ||
+                        !check_subject(policy, hm_name_bytes(&route->options.login.service), false,
+                                       why));
+}
+
+static bool check_current_scope(const struct hm_site_policy *policy,
+                                const struct hm_site_inventory *inventory, struct hm_bytes name,
+                                struct hm_buf *why)
+{
+    const struct hm_listed_site *entry = hm_site_inventory_find(inventory, name);
+    return !entry || check_scope(policy, &entry->site, why);
+}
+
+/* Checks the new rules, and the rules that the names have now. */
+static bool may_declare(const struct hm_site_policy *policy,
+                        const struct hm_site_inventory *inventory,
+                        const struct hm_site_declaration *site, struct hm_buf *why)
+{
+    return check_scope(policy, site, why) &&
+           check_current_scope(policy, inventory, site->name, why) &&
+           !HM_FIND(site->redirects, site->redirects_count, redirect,
+                    !check_current_scope(policy, inventory, redirect->name, why));
+}
+
+/* ---- planning ---- */
+
+/* Deletes a declared site, or releases an undeclared name that has no instance. */
+static void add_deletion(struct hm_site_plan *plan, const struct hm_listed_site *entry)
+{
+    HM_APPEND(plan->changes, plan->count) = (struct hm_site_change){
+        .site.name = entry->site.name,
+        .action = hm_listed_site_is_declared(entry) ? HM_SITE_DELETE : HM_SITE_RELEASE,
+        .index = entry->index};
+}
+
+static void prune_sites(struct hm_site_plan *plan, const struct hm_site_inventory *inventory,
+                        const struct hm_site_file *file, const struct hm_site_policy *policy)
+{
+    HM_AUTO_FREE bool *is_in_file = hm_alloc(inventory->count + 1, sizeof *is_in_file);
+    HM_EACH(file->sites, file->count, site) {
+        const struct hm_listed_site *entry = hm_site_inventory_find(inventory, site->name);
+        if (entry) {
+            is_in_file[entry - inventory->entries] = true;
+        }
+    }
+    for (size_t i = 0; i < inventory->count; i++) {
+        const struct hm_listed_site *entry = &inventory->entries[i];
+        HM_LOCAL(hm_buf, ignored);
+        if (!is_in_file[i] && hm_listed_site_is_declared(entry) &&
+            check_scope(policy, &entry->site, &ignored)) {
+            add_deletion(plan, entry);
+        }
+    }
+}
+
+enum hm_status hm_site_plan_apply(struct hm_site_plan *plan,
+                                  const struct hm_site_inventory *inventory,
+                                  const struct hm_site_file *file,
+                                  const struct hm_site_policy *policy, struct hm_buf *why)
+{
+    HM_EACH(file->sites, file->count, site) {
+        const struct hm_listed_site *entry = hm_site_inventory_find(inventory, site->name);
+        if (!may_declare(policy, inventory, site, why)) {
+            return HM_DENIED;
+        }
+        if (hm_listed_site_is_declared(entry) && hm_site_declaration_equal(&entry->site, site)) {
+            plan->unchanged_count++;
+            continue;
+        }
+        HM_APPEND(plan->changes, plan->count) = (struct hm_site_change){
+            .site = *site, .action = HM_SITE_DECLARE, .index = entry ? entry->index : 0};
+    }
+    if (policy->prunes) {
+        prune_sites(plan, inventory, file, policy);
+    }
+    if (plan->count > HM_SITE_CHANGES_MAX) {
+        hm_buf_printf(why,
+                      "cannot change %zu sites in one commit: the limit is %u. Nothing was "
+                      "changed. Apply the changes in several parts",
+                      plan->count, HM_SITE_CHANGES_MAX);
+        return HM_TOO_LARGE;
+    }
+    return HM_OK;
+}
+
+enum hm_status hm_site_plan_delete(struct hm_site_plan *plan,
+                                   const struct hm_site_inventory *inventory, struct hm_bytes name,
+                                   const struct hm_site_policy *policy, struct hm_buf *why)
+{
+    const struct hm_listed_site *entry = hm_site_inventory_find(inventory, name);
+    if (!entry || entry->source == HM_SITE_SOURCE_ANNOUNCED) {
+        hm_buf_printf(why,
+                      "cannot delete %.*s: the name is not declared. "
+                      "Run `hivemind site list` to see the sites. To remove an "
+                      "undeclared site, announce its instances without the virtual host",
+                      HM_TEXT(name));
+        return HM_NOT_FOUND;
+    }
+    if (!check_scope(policy, &entry->site, why)) {
+        return HM_DENIED;
+    }
+    if (entry->target.size) {
+        hm_buf_printf(why,
+                      "cannot delete %.*s: the name is a redirect of the site %.*s. Remove the "
+                      "name from `redirects`, and apply the file again",
+                      HM_TEXT(name), HM_TEXT(entry->target));
+        return HM_CONFLICT;
+    }
+    add_deletion(plan, entry);
+    return HM_OK;
+}
+
+void hm_site_plan_fini(struct hm_site_plan *plan)
+{
+    hm_free(plan->changes);
+    *plan = (struct hm_site_plan){0};
+}
+
+/* ---- description ---- */
+
+static const char *name_action(const struct hm_site_change *change,
+                               const struct hm_listed_site *entry)
+{
+    if (change->action != HM_SITE_DECLARE) {
+        return change->action == HM_SITE_DELETE ? "delete" : "release";
+    }
+    if (!entry) {
+        return "create";
+    }
+    return entry->source == HM_SITE_SOURCE_DECLARED ? "update" : "declare";
+}
+
+json_t *hm_site_plan_describe(const struct hm_site_plan *plan,
+                              const struct hm_site_inventory *inventory)
+{
+    json_t *list = json_array();
+    HM_EACH(plan->changes, plan->count, change) {
+        const struct hm_listed_site *entry = hm_site_inventory_find(inventory, change->site.name);
+        json_t *difference =
+            hm_site_list_differences(hm_listed_site_is_declared(entry) ? &entry->site : NULL,
+                                     change->action == HM_SITE_DECLARE ? &change->site : NULL);
+        json_array_append_new(list, json_pack("{s:o, s:s, s:o, s:[]}", "site",
+                                              hm_json_text(change->site.name), "action",
+                                              name_action(change, entry), "difference", difference,
+                                              "opens"));
+    }
+    return list;
+}

@@ -1,0 +1,31 @@
+# Declared sites, traffic splits and traffic figures. Their requests are addressed to the role control, so control.so
+# links this library.
+subdir('files')
+site_requests_lib = static_library('hm_site_requests',
+  'declared/announcement_review.c',
+  'declared/broken_routes.c',
+  'declared/compared_sites.c',
+  'declared/effect_text.c',
+  'declared/login_support.c',
+  'declared/page_comparison.c',
+  'declared/site_arguments.c',
+  'declared/site_command.c',
+  'declared/site_comparison.c',
+  'declared/site_listing.c',
+  'declared/site_paths.c',
+  'declared/site_requests.c',
+  'declared/site_review.c',
+  'nginx_fanout.c',
+  'nginx_report.c',
+  'route_listing.c',
+  'setting_review.c',
+  'shared_ports.c',
+  'splits/split_command.c',
+  'splits/split_requests.c',
+  'traffic/traffic_collector.c',
+  'traffic/traffic_command.c',
+  'traffic/traffic_json.c',
+  'traffic/traffic_round.c',
+  'traffic/traffic_sums.c',
+  c_args: section_args, dependencies: module_headers + [jansson, sodium])
+site_requests = declare_dependency(link_with: site_requests_lib, dependencies: [site_operations, sodium])

@@ -1,0 +1,140 @@
+/* Tests the parser of site files. */
+#include "modules/sites/files/site_file.h"
+#include "tests/unit/test.h"
+
+#define SHOP_WITH(more) "{name: 'shop.example', service: shop, allow: any, " more "}, "
+#define LOGIN           "login: {service: sso, path: /check}"
+
+/* ---- keys ---- */
+
+TEST(an_invalid_option_is_reported_with_its_line)
+{
+    static const struct {
+        const char *keys;
+        const char *message;
+    } rows[] = {
+        {"login: sso", "use none, or a map with the keys service, path"},
+        {"login: {service: sso}", "path"},
+        {"login: {service: sso, path: check}", "must be a path"},
+        {"login: {service: sso, path: '/a b'}", "must be a path"},
+        {"login: {service: sso, path: /a%20b}", "percent-encoded"},
+        {"login: {service: sso, path: /a, sign_in: //evil.example}", "`sign_in`"},
+        {"login: {service: sso, path: /a, sign_in: 'javascript:a'}", "`sign_in`"},
+        {"response_headers: {content-length: '1'}", "only nginx and the backend"},
+        {"response_headers: {A: \"b\\r\\nSet-Cookie: c\"}", "response_headers"},
+        {"response_headers: {'A B': c}", "the name of a header"},
+        {"response_headers: {A: b, a: c}", "listed twice"},
+        {"timeout: 1s", "2s"},
+        {"max_body_size: -1", "size"},
+        {"routes: [{prefix: /a, redirect: /a/b}]", "below the prefix"},
+        {"routes: [{prefix: /a, redirect: '/\\evil.example'}]", "expected a path"},
+        {"routes: [{prefix: /a, redirect: /b, service: api}]", "both"},
+        {"routes: [{prefix: /a, login: none}, {prefix: /a/b, service: shop, strip: true}]\n "
+         " " LOGIN,
+         "every page"},
+    };
+    HM_EACH(rows, HM_COUNT(rows), row) {
+        HM_LOCAL(hm_buf, text);
+        HM_LOCAL(hm_site_file, file);
+        HM_LOCAL(hm_conf_errors, errors);
+        hm_buf_printf(&text, "sites:\n- name: a.example\n  service: shop\n  allow: any\n  %s\n",
+                      row->keys);
+        assert_false(hm_site_file_parse(&file, "sites.yaml", hm_buf_view(&text), &errors));
+        hm_buf_clear(&text);
+        hm_conf_errors_print(&errors, &text);
+        if (!strstr(hm_buf_text(&text), "sites.yaml:5:") ||
+            !strstr(hm_buf_text(&text), row->message)) {
+            fail_msg("%s: %s", row->keys, hm_buf_text(&text));
+        }
+    }
+}
+
+/* `site apply` skips a site that equals its stored declaration. */
+TEST(every_key_distinguishes_two_declarations)
+{
+    static const char *const keys[] = {
+        "",
+        "redirects: [a.example]",
+        "redirects: [b.example]",
+        "login: none",
+        LOGIN,
+        "login: {service: other, path: /check}",
+        "login: {service: sso, path: /other}",
+        "login: {service: sso, path: /check, sign_in: /in}",
+        "response_headers: {A: b}",
+        "response_headers: {A: c}",
+        "response_headers: {B: b}",
+        "max_body_size: 0",
+        "max_body_size: 1",
+        "timeout: 5s",
+        "routes: [{prefix: /a, service: a}]",
+        "routes: [{prefix: /b, service: a}]",
+        "routes: [{prefix: /a, service: b}]",
+        "routes: [{prefix: /a, service: a, strip: true}]",
+        "routes: [{prefix: /a, service: a, allow: none}]",
+        "routes: [{prefix: /a, service: a, allow: any}]",
+        "routes: [{prefix: /a, service: a, timeout: 5s}]",
+        "routes: [{prefix: /a, redirect: /b}]",
+        "routes: [{prefix: /a, redirect: /c}]",
+    };
+    struct hm_site_file files[HM_COUNT(keys)] = {0};
+    for (size_t i = 0; i < HM_COUNT(keys); i++) {
+        HM_LOCAL(hm_buf, text);
+        HM_LOCAL(hm_conf_errors, errors);
+        hm_buf_printf(&text, "sites: [" SHOP_WITH("%s") "]", keys[i]);
+        assert_true(hm_site_file_parse(&files[i], "sites.yaml", hm_buf_view(&text), &errors));
+        for (size_t other = 0; other <= i; other++) {
+            assert_int_equal(hm_site_declaration_equal(files[i].sites, files[other].sites),
+                             i == other);
+        }
+    }
+    HM_EACH(files, HM_COUNT(files), file) {
+        hm_site_file_fini(file);
+    }
+}
+
+/* ---- anchors ---- */
+
+TEST(sites_share_values_through_anchors)
+{
+    HM_LOCAL(hm_site_file, file);
+    HM_LOCAL(hm_conf_errors, errors);
+    const char *text =
+        "sites:\n"
+        "- {name: a.example, service: &s a, allow: &office [private, 192.0.2.1],\n"
+        "   routes: &routes [{prefix: /a, login: &sso {service: *s, path: /check}}]}\n"
+        "- {name: b.example, service: b, allow: *office, login: *sso, routes: *routes}\n";
+    assert_true(hm_site_file_parse(&file, "sites.yaml", hm_bytes_of_text(text), &errors));
+    const struct hm_site_declaration *site = &file.sites[1];
+    assert_true(hm_text_is(site->allow, "private,192.0.2.1"));
+    assert_string_equal(site->options.login.service.text, "a");
+    assert_true(hm_site_login_equal(&site->options.login, &site->routes[0].options.login));
+}
+
+static void assert_refused(struct hm_bytes text, const char *message)
+{
+    HM_LOCAL(hm_site_file, file);
+    HM_LOCAL(hm_conf_errors, errors);
+    assert_false(hm_site_file_parse(&file, "sites.yaml", text, &errors));
+    assert_non_null(HM_FIND(errors.items, errors.count, error, strstr(error->text, message)));
+}
+
+TEST(the_expansion_of_aliases_is_bounded)
+{
+    HM_LOCAL(hm_buf, text);
+    assert_refused(hm_bytes_of_text("sites: &a [*a]"), "no earlier, complete value");
+    assert_refused(hm_bytes_of_text("sites: *a"), "no earlier, complete value");
+    hm_buf_append_text(&text, "unknown: [&a0 [x, x]");
+    for (unsigned i = 0; i < 25; i++) {
+        hm_buf_printf(&text, ", &a%u [*a%u, *a%u]", i + 1, i, i);
+    }
+    hm_buf_append_text(&text, "]");
+    assert_refused(hm_buf_view(&text), "more than 262144 values");
+    hm_buf_clear(&text);
+    hm_buf_printf(&text, "unknown: [&a %04000d", 0);
+    for (unsigned i = 0; i < 2000; i++) {
+        hm_buf_append_text(&text, ", *a");
+    }
+    hm_buf_append_text(&text, "]");
+    assert_refused(hm_buf_view(&text), "more than 4 MiB");
+}

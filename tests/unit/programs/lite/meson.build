@@ -1,0 +1,3 @@
+unit_tests += [
+  ['lite_lease', files('test_lite_lease.c', '../../../../core/programs/lite/lease.c'), [push]],
+]
