@@ -450,11 +450,12 @@ def test_hostile_names_are_shown_as_text(node, browser):
         node.happen("user_event", name, f"{name}: {name}")
     browser.until(READY)
     browser.until(f"document.querySelectorAll('#problems code').length >= {len(evil)}")
+    # The events come from another request than the problems, and can arrive later.
+    browser.until(f"{json.dumps(evil)}.every(name => $('timeline').innerText.includes(`${{name}}: ${{name}}`))")
     browser.run("document.querySelectorAll('summary').forEach(one => one.click())")
     assert browser.run("document.querySelectorAll('main img, main script').length") == 0
     commands = browser.run("[...document.querySelectorAll('#problems code')].map(one => one.textContent)")
     for name in evil:
-        assert name in browser.text("#timeline"), name
         assert f"hivemind services {shlex.quote(name)}" in commands, commands
     # The policy stops markup that came in some other way.
     browser.run("document.body.append(Object.assign(document.createElement('script'), {text: 'window.ran = 1'}))")
