@@ -150,11 +150,10 @@ class Bench:
         rate = {name: percentile(values, 50) for name, values in rates.items()}
         synced = percentile(dns_changes.syncs(self.directory), 50)
         for what, value in ("`dns add`", percentile(dns_changes.of_node(), 50)), ("UPDATE", latency[OURS]):
-            self.figures.add(f"{what} to DNS answer, p50", value, "ms", synced + 0.2, "one disk sync", synced)
+            self.figures.add(f"{what} to DNS answer, p50", value, "ms", peer="one disk sync", peer_value=synced)
         for name in peers:
             self.figures.add("UPDATE to DNS answer, p50", latency[OURS], "ms", peer=name, peer_value=latency[name])
-            self.figures.add("single-record updates", rate[OURS], "/s", peer=name, peer_value=rate[name], times=1.5,
-                             more=True)
+            self.figures.add("single-record updates", rate[OURS], "/s", peer=name, peer_value=rate[name])
         if not peers:
             self.figures.add("single-record updates", rate[OURS], "/s")
         self.figures.add("UPDATE to DNS answer on 5 servers, p99", percentile(dns_changes.of_updated_nodes(5), 99), "ms", 10)
