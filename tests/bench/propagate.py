@@ -57,12 +57,15 @@ def progress(text):
 
 
 class Bench(Cluster):
-    """The demo cluster with two additional hosts, which have no configured health checks."""
+    """The demo cluster with two additional hosts, which have no configured health checks. The control nodes have no other
+    role, because the goal for their memory applies to the role `control` alone."""
 
     def __init__(self, build):
         super().__init__(build)
         for host in ADDRESSES:
             self.configure(host, host)
+        for node in CONTROLS:
+            self.remove_other_roles(node)
         conf = self.dir / "nginx.conf"
         own = "\n    keepalive_requests 100000000;"
         own += "".join(BACKEND.format(address=self.address(host), port=BACKEND_PORT)
@@ -70,6 +73,11 @@ class Bench(Cluster):
         own += "".join(ROUTE.format(service=service, net=self.net, port=port)
                        for service, port in ROUTES.items())
         conf.write_text(conf.read_text().replace("http {", "http {" + own, 1))
+
+    def remove_other_roles(self, control):
+        path = self.dir / f"{control}.yaml"
+        lines = [line for line in path.read_text().splitlines() if not line.startswith(("roles:", "http:"))]
+        path.write_text("\n".join([*lines, "roles: [control]", ""]))
 
     def configure(self, host, name):
         """Writes the host's configuration, with the node name `name` and a data directory for that name."""
@@ -317,6 +325,7 @@ def main():
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     figures = Figures("nginx has no limit on requests per connection, and `keepalive 16` in its upstreams.",
+                      "The control nodes have no other role.",
                       "The host with an HTTP check, of which only the memory is measured, checks every 500 ms.")
     busy = busy_percent()
     cluster = Bench(options.build)
