@@ -202,16 +202,20 @@ class Comparison:
         return False
 
     def evades_login(self, domain, path, way):
-        """A way without a login is new or admits more clients, its page had a login on some way, and the file has no key for the way."""
+        """A way without a login is new for an instance or admits more clients, the page of that instance had a login on some way,
+        and the file has no key for the way."""
         old_way = self.old_ways.get((domain, path))
-        if way.logins or way.is_redirected or not way.clients or way.continues(old_way) and old_way.includes(way):
+        if way.logins or way.is_redirected or not way.clients:
             return False
         if self.is_in_file(domain) and any(find_option(self.declaration, prefix, "login") for prefix in (path, way.page)):
             return False
         # An alias also follows the key of an original that has another prefix.
         if self.is_in_file(domain) and way.continues(old_way) and old_way.logins and list_login_prefixes(self.declaration):
             return False
-        return any(old.has_same_page(way) and old.logins and old.instances & way.instances for old in self.old_ways.values())
+        exposed = way.instances
+        if old_way and old_way.has_same_page(way) and not old_way.is_redirected and old_way.includes(way):
+            exposed -= old_way.instances
+        return any(old.has_same_page(way) and old.logins and old.instances & exposed for old in self.old_ways.values())
 
     def restates_login(self, domain, path):
         """Whether the file states the login of a path, and keeps every earlier key."""
