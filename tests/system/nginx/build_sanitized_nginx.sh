@@ -8,9 +8,10 @@ out=$(realpath "$3")
 cd "$2/tree"
 
 sanitize=-fsanitize=address,undefined
-# nginx's own code reads unaligned words, passes NULL to memcpy() for an empty string, and shifts into the sign bit.
+# nginx's own code reads unaligned words, passes NULL to memcpy() for an empty string, and shifts into the sign bit. When it
+# moves an incomplete header to a larger buffer, it also adjusts pointers that are still NULL. Hivemind's modules have no exception.
 # A suppression file would not do, because it needs source locations, and a worker may have no access to the program's file.
-exceptions=-fno-sanitize=alignment,nonnull-attribute,shift-base
+exceptions=-fno-sanitize=alignment,nonnull-attribute,shift-base,pointer-overflow
 # NGX_DEBUG_PALLOC turns each allocation from a pool into a call of malloc(), whose bounds the sanitizer knows.
 # Optimization would cost more time in the build than it saves in the tests.
 flags="-O0 -g1 $sanitize $exceptions -DNGX_DEBUG_PALLOC=1"
