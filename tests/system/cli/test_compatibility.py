@@ -61,11 +61,13 @@ def list_nginx_names(build):
 
 
 def list_commands(build):
-    """An option ends with "=" if it requires a value, and with "[=" if the value is optional."""
-    lite = "hivemind-lite", run_program(build, "hivemind-lite", "--help")
-    for command, text in *split_sections(read_reference(build, "cli.md")), lite:
+    """An option ends with "=" if it requires a value, and with "[=" if the value is optional. The options come from the
+    program, because the reference does not repeat them for an alias."""
+    headings = [heading for heading, _ in split_sections(read_reference(build, "cli.md"))]
+    for command in *headings, "hivemind-lite":
         if command.startswith("hivemind"):
             yield command
+            text = run_program(build, *command.split(), "--help")
             for spellings in re.findall(r"^ {2,6}(-\S+(?:(?<=,) -\S+)*)", text, re.M):
                 yield from (f"{command} {option}" for option in re.findall(r"(?<!\S)--?[\w?-]+(?:\[?=)?", spellings))
 
@@ -91,7 +93,8 @@ def list_metrics(build):
 @pytest.mark.parametrize("list_names, examples", [
     (list_configuration_keys, {".key_file: string", ".dns.zones[].name", ".services[].check.command"}),
     (list_nginx_names, {"hivemind", "key_file", "hivemind_implicit_default", "hivemind_acme_response"}),
-    (list_commands, {"hivemind announce -H", "hivemind announce --sticky[=", "hivemind dns key add", "hivemind-lite --join="}),
+    (list_commands, {"hivemind announce -H", "hivemind announce --sticky[=", "hivemind deregister --address=", "hivemind dns key add",
+                     "hivemind-lite --join="}),
     (list_api_paths, {"POST /services ttl", "GET /openapi.json"}),
     (list_consul_paths, {"/v1/agent/service/register", "/v1/catalog/services"}),
     (list_metrics, {"hivemind_members gauge state"}),
