@@ -346,12 +346,16 @@ def node_pid(nginx):
 
 
 def reload(nginx, config=CONFIG):
-    """Reloads nginx; returns the process id of the new node when the old one has ended."""
-    old = node_pid(nginx)
+    """Reloads nginx. Returns the process ID of the new node when the old node has ended, and no old worker accepts connections."""
+    def accepting_workers():
+        return set(nginx.processes("worker process")) - set(nginx.processes("worker process is shutting down"))
+
+    old, old_workers = node_pid(nginx), accepting_workers()
     nginx.write(config)
     os.kill(nginx.masters[-1], signal.SIGHUP)
     until("the next node", lambda: nginx.processes("hivemind node") not in ([], [old]))
     until("the last node is gone, and has closed its sockets", lambda: not alive(old))
+    until("the old workers accept no connections", lambda: not old_workers & accepting_workers())
     return node_pid(nginx)
 
 

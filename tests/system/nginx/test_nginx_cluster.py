@@ -20,7 +20,7 @@ import sys
 import pytest
 
 from cluster import HIVEMIND
-from nginx import CONFIG, Load, alive, expect, free_ports, node_pid, until
+from nginx import CONFIG, Load, alive, expect, free_ports, node_pid, reload, until
 from nginx_cluster import NODE_USER, isolated_nginx
 from nginx_https import check_certificates
 from nginx_program import nginx_version
@@ -471,8 +471,7 @@ def test_redeploying_the_only_instance_fails_no_request(nginx, cluster, ports):
         return subprocess.Popen([sys.executable, "-c", APPLICATION, str(port), orders])
 
     application = start()
-    nginx.write(CONFIG.replace("vhost=$host;", "vhost=$host wait=1m;"))  # it has 10 s in practice, and quiet machines
-    os.kill(nginx.masters[-1], signal.SIGHUP)
+    reload(nginx, CONFIG.replace("vhost=$host;", "vhost=$host wait=1m;"))  # a busy test machine can exceed the usual 10 s
     cluster.publish(f"web {port} shop.example")
     until("the application answers", lambda: nginx.get("/", "shop.example") == (200, "new"))
     with contextlib.ExitStack() as end, Load(nginx, "/", "shop.example") as load, \
