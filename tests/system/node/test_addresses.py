@@ -137,7 +137,8 @@ def test_a_new_machine_can_reuse_the_address_of_a_failed_machine():
         new.move(address)
         subprocess.run([*one.inside, "ip", "neighbor", "flush", "all"], check=True)
         after = add("h2", new, "host", f"join: [{one.address}]\n").start()
-        until("the second is in", after.is_healthy, 15)
+        until("the grace period of the first has ended", lambda: control.members() in (["c1"], ["c1", "h2"]), 30)
+        until("the second has repeated its join", after.is_healthy, 10)  # the backoff is at most 4 seconds
 
 
 def test_a_voter_can_reuse_the_address_of_a_dead_voter():
