@@ -85,7 +85,7 @@ class Proxy(Nginx):
         self.name = name
         self.clients = Clients(self.http)
         self.counts = collections.Counter()  # the requests since the last start, by (counter, service)
-        self.unreachable_services = set()  # those whose refused connections count as unserved only at first
+        self.unreachable_services = set()  # those with an instance that counts as healthy, but refuses connections
         self.use_keys(nodes.dir)
         write_token(self.dir / "nginx.token", nodes.root, "--roles", "nginx", "--ephemeral")
         self.values.update(name=name, workers=workers, address=NGINX_ADDRESSES[name], join=" ".join(join))

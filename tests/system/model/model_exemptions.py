@@ -4,9 +4,7 @@ A set of permitted answers is not an exemption: the model returns such a set whe
 
 import time
 
-from model_balancing import Pool
 from model_names import CACHED_PAGE, matching_sites
-from model_reports import WORKING
 from model_routing import has_prefix
 
 # ---- responses ----
@@ -61,19 +59,6 @@ def skipped_checks(state):
         # The list of problems waits for the traffic of the unreachable nginx, and DNS may omit a suspect nginx.
         return {"problems", "dns"}
     return set()
-
-
-def services_with_miscounted_refusals(state):
-    """If the split omits a working instance, nginx counts the refused connections to a failing instance as unserved for only
-    10 seconds (known-issues.md)."""
-    working, refusing = set(), set()
-    for instance in state.instances():
-        pool = Pool(state, instance.service)
-        if state.condition(instance) in WORKING and not pool.is_listed(instance):
-            working.add(instance.service)
-        if pool.rank(instance) == "last_resort" and not pool.accepts_connections(instance):
-            refusing.add(instance.service)
-    return working & refusing
 
 
 RECOVERY_DELAY_S = 30

@@ -172,7 +172,7 @@ class Run:
         self.past_problems |= critical_problems(state)
         self.failed_attempts.clear()
         for proxy in self.cluster.proxies:
-            proxy.unreachable_services = unreachable_services(state) | exemptions.services_with_miscounted_refusals(state)
+            proxy.unreachable_services = unreachable_services(state)
 
     def note_denials(self):
         self.denials.update({request: (invariants.is_denial(response), self.router)
