@@ -9,7 +9,8 @@ seconds=$2
 folder=$(dirname "$(ls tests/fuzz/"$name.tar" modules/*/*/tests/"$name.tar" 2>/dev/null || true)")
 corpus=build-fuzz/corpus/$name
 found=build-fuzz/found/$name
-arguments=(-timeout=10 -rss_limit_mb=1024 -print_final_stats=1 "-artifact_prefix=build-fuzz/$name-")
+# The default of -error_exitcode is 77, which the test runner takes for a skipped check.
+arguments=(-error_exitcode=1 -timeout=10 -rss_limit_mb=1024 -print_final_stats=1 "-artifact_prefix=build-fuzz/$name-")
 rm -rf "$corpus"
 mkdir -p "$corpus"
 tar -xf "$folder/$name.tar" -C "$corpus"
