@@ -404,6 +404,7 @@ def test_a_secondary_zone_becomes_primary_without_losing_records():
     with Cluster() as cluster:
         port = free_ports(1)[0]
         with running(Nsd, port, [], times="1 1 1w") as primary:
+            primary.stop()
             primary.count = 2026122400
             primary.write(RECORDS)
             primary.start()
