@@ -9,7 +9,8 @@
 #include <string.h>
 
 struct hm_data_format {
-    uint32_t number; /* the format in the file `format`; 0: the file does not exist */
+    uint32_t number;  /* the format in the file `format`; 0: the file does not exist */
+    bool had_journal; /* the directory had a journal when the node started */
 };
 
 const struct hm_subsystem hm_subsystem_data_format = {.size = sizeof(struct hm_data_format)};
@@ -21,7 +22,7 @@ static uint32_t journal_format(const struct hm_node *node)
     return node->config.feature >= HM_FEATURE_2_0 ? HM_FEATURE_2_0 : HM_FEATURE_OLDEST;
 }
 
-static enum hm_status check_text(struct hm_node *node, struct hm_bytes content, bool has_journal,
+static enum hm_status check_text(struct hm_node *node, struct hm_bytes content,
                                  struct hm_buf *error)
 {
     struct hm_format_file file;
@@ -39,7 +40,7 @@ static enum hm_status check_text(struct hm_node *node, struct hm_bytes content, 
                       file.release, file.format, node->config.feature, file.release);
         return HM_WRONG_FEATURE;
     }
-    if (has_journal && file.format < journal_format(node)) {
+    if (node->data_format->had_journal && file.format < journal_format(node)) {
         hm_buf_printf(
             error,
             "the data directory has the Raft log of hivemind %s, which this release "
@@ -59,14 +60,16 @@ enum hm_status hm_data_format_check(struct hm_node *node, const struct hm_disk_f
 {
     const struct hm_disk_file *found =
         HM_FIND(files, count, file, strcmp(file->name, HM_NODE_FORMAT_FILE) == 0);
-    bool has_journal = HM_FIND(files, count, file, strncmp(file->name, "journal-", 8) == 0);
-    return found ? check_text(node, found->content, has_journal, error) : HM_OK;
+    node->data_format->had_journal =
+        HM_FIND(files, count, file, strncmp(file->name, "journal-", 8) == 0);
+    return found ? check_text(node, found->content, error) : HM_OK;
 }
 
 void hm_data_format_update(struct hm_node *node)
 {
     uint32_t level = node->control.state ? hm_state_feature(node->control.state) : 0;
-    uint32_t format = node->is_control ? hm_max(level, journal_format(node)) : HM_FEATURE_OLDEST;
+    bool has_journal = node->is_control || node->data_format->had_journal;
+    uint32_t format = has_journal ? hm_max(level, journal_format(node)) : HM_FEATURE_OLDEST;
     if (format <= node->data_format->number) {
         return;
     }

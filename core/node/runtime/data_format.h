@@ -17,7 +17,8 @@ HM_MUST_USE enum hm_status hm_data_format_check(struct hm_node *node,
 
 /* Rewrites the file `format` if the required format has increased. Stored formats change with
  * the committed feature level, so on a control node the format is that level, and at least
- * HM_FEATURE_2_0. Other nodes use
- * HM_FEATURE_OLDEST. Must be called before the identity is first written, because an identity
- * without this file indicates a directory of a 0.x release. */
+ * HM_FEATURE_2_0. Other nodes use HM_FEATURE_2_0 if their directory has a journal, as
+ * hm_data_format_check() requires, and otherwise HM_FEATURE_OLDEST. Must be called before the
+ * identity is first written, because an identity without this file indicates a directory of a 0.x
+ * release. */
 void hm_data_format_update(struct hm_node *node);
