@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/time.h>
 #include <unistd.h>
@@ -15,13 +16,12 @@
 bool hm_http_probe_read_reply(struct hm_bytes reply, struct hm_http_reply *out)
 {
     char line[16];
-    unsigned minor;
-    unsigned code;
+    char code[4];
     snprintf(line, sizeof line, "%.*s", HM_TEXT(reply));
-    if (sscanf(line, "HTTP/1.%1u %3u", &minor, &code) != 2) {
+    if (sscanf(line, "HTTP/1.%*1[0-9] %3[0-9]", code) != 1 || strlen(code) != 3) {
         return false;
     }
-    *out = (struct hm_http_reply){(uint16_t)code,
+    *out = (struct hm_http_reply){(uint16_t)strtoul(code, NULL, 10),
                                   memmem(reply.data, reply.size, JSON, sizeof JSON - 1) != NULL,
                                   memmem(reply.data, reply.size, LOOP, sizeof LOOP - 1) != NULL};
     return true;
