@@ -218,7 +218,7 @@ static bool parse_login(struct hm_site *site, struct hm_bytes value, struct hm_s
 static bool parse_header(struct hm_site *site, struct hm_bytes value, struct hm_site_options *out)
 {
     const uint8_t *colon = memchr(value.data, ':', value.size);
-    if (!colon || out->headers_count == HM_SITE_HEADERS_MAX) {
+    if (!colon || colon == value.data || out->headers_count == HM_SITE_HEADERS_MAX) {
         return false;
     }
     if (out->headers_count++ == 0) {
