@@ -275,11 +275,17 @@ def test_join_reports_why_no_member_replied():
                 quiet.bind((SILENT, PORT))
             quiet.listen()
             assert refused(machine, f"{code}@{SILENT}", "new-1", f"port {PORT}/udp") == 4
-        # One that answers is enough.
-        assert joined(machine, f"{code}@{SILENT},{net.namespaces[0].address}", "new-1")
-        cluster.nodes["c1"].kill()
-        assert refused(machine, f"{code}@{net.namespaces[1].address}", "new-2",
+        # Lose the quorum before any enrollment. After an enrollment, h1 fetches the trusted list from c1. If c1 dies
+        # during that exchange, h1 rejoins, and replies that it is not a member.
+        control = cluster.nodes["c1"]
+        control.kill()
+        assert refused(machine, f"{code}@{net.namespaces[1].address}", "new-1",
                        "the control plane has no quorum") == 5
+        control.start()
+        until("c1 is ready", control.is_healthy)
+        # One address that responds is enough. h1 may still forward the previous request, so use a new token.
+        code = create(control).split("@")[0]
+        assert joined(machine, f"{code}@{SILENT},{net.namespaces[0].address}", "new-2")
 
 
 def test_role_host_is_recommended_from_the_sixth_dns_server():
