@@ -1,9 +1,10 @@
 project('hivemind', 'c', version: '2.1.0', license: 'Apache-2.0', meson_version: '>=0.61.0',
-  default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized'])
+  # gnu2x is C23 with GNU extensions. Meson knows the name gnu23 only from version 1.4 on.
+  default_options: ['c_std=gnu2x', 'warning_level=2', 'buildtype=debugoptimized'])
 
 # The minimum versions, which docs/get-started/install.md lists. Each library has its minimum in its dependency().
 compiler = meson.get_compiler('c')
-compiler_min = {'gcc': '11', 'clang': '14'}.get(compiler.get_id(), '0')
+compiler_min = {'gcc': '16', 'clang': '22'}.get(compiler.get_id(), '0')
 if compiler.version().version_compare('<' + compiler_min)
   error('Hivemind requires @0@ @1@ or later, but found version @2@.'.format(compiler.get_id(), compiler_min, compiler.version()))
 endif
@@ -19,9 +20,8 @@ endif
 add_project_arguments('-Wshadow', '-Wconversion', '-Wformat-security',
   '-Wno-missing-field-initializers', '-D_GNU_SOURCE', '-fno-strict-aliasing',
   '-fPIC', '-fno-semantic-interposition', language: 'c')
-# Unused parameters have no name, which is standard C only since C23.
-add_project_arguments(meson.get_compiler('c').get_supported_arguments('-Wno-c2x-extensions'),
-  language: 'c')
+# #embed finds a generated file by its path in the build directory, in which the compiler runs.
+add_project_arguments('--embed-dir=.', language: 'c')
 
 # Exploit mitigations. CFLAGS follow these flags on the command line, so CFLAGS can override them.
 hardening_args = compiler.get_supported_arguments('-fstack-protector-strong', '-fstack-clash-protection',
@@ -36,7 +36,7 @@ foreach argument : get_option('c_args')
 endforeach
 has_fortify_level = compiler.compiles('int level = _FORTIFY_SOURCE;', args: '-O2', name: 'predefined _FORTIFY_SOURCE')
 if is_optimized and get_option('b_sanitize') == 'none' and not has_fortify_level
-  add_project_arguments('-D_FORTIFY_SOURCE=2', language: 'c')
+  add_project_arguments('-D_FORTIFY_SOURCE=3', language: 'c')
 endif
 add_project_arguments(hardening_args, language: 'c')
 # Full RELRO: all symbols are resolved at startup, and the relocated tables then become read-only.
@@ -84,7 +84,6 @@ module_link += meson.get_compiler('c').get_supported_link_arguments('-Wl,--undef
 section_args = ['-ffunction-sections', '-fdata-sections']
 control_side_link = module_link + ['-Wl,--as-needed']
 threads = dependency('threads')
-embed_file = find_program('modules/embed.py')
 
 subdir('ngx_hivemind/nginx')
 

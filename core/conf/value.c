@@ -1,5 +1,6 @@
 #include "core/conf/value.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -27,8 +28,7 @@ static bool read_digits(const char *text, int64_t *out, const char **rest)
     int64_t number = 0;
     const char *at = text;
     for (; *at >= '0' && *at <= '9'; at++) {
-        if (__builtin_mul_overflow(number, 10, &number) ||
-            __builtin_add_overflow(number, *at - '0', &number)) {
+        if (ckd_mul(&number, number, 10) || ckd_add(&number, number, *at - '0')) {
             return false;
         }
     }
@@ -61,7 +61,7 @@ static bool read_with_unit(const char *text, const struct unit *units, size_t co
     }
     rest += strspn(rest, " ");
     const struct unit *unit = HM_FIND(units, count, one, strcmp(rest, one->word) == 0);
-    return unit && !__builtin_mul_overflow(number, unit->factor, out);
+    return unit && !ckd_mul(out, number, unit->factor);
 }
 
 bool hm_duration_read(const char *text, bool bare, uint64_t *ms)

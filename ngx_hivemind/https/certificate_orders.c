@@ -40,8 +40,8 @@
 #define FORMER_MAX 3u
 
 static const char script[] = {
-#include "order_certificate.h"
-    0};
+#embed "order_certificate.sh" suffix(, 0)
+};
 
 /* ---- records ---- */
 

@@ -116,8 +116,8 @@ static int run_export(struct hm_cli *cli)
 }
 
 static const char deactivate_account_script[] = {
-#include "deactivate_account.h"
-    0};
+#embed "deactivate_account.sh" suffix(, 0)
+};
 
 /* Deactivates the ACME account at the CAs first, because anyone with its key could keep obtaining
  * certificates for validated names. The key is discarded afterwards, because deactivation needs

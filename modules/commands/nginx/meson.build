@@ -1,10 +1,6 @@
 # This code is not in nginx's package, because it must also work on machines without nginx.
-nginx_scripts = []
-foreach script : ['compare_certificates', 'deactivate_account']
-  nginx_scripts += custom_target(script, input: script + '.sh', output: script + '.h', capture: true, command: [embed_file, '@INPUT@'])
-endforeach
 module = {
-  'sources': nginx_scripts + files(
+  'sources': files(
     'admin.c',
     'commands.c',
     'control_side.c',

@@ -341,8 +341,8 @@ void hm_check_nginx_files(struct hm_doctor *doctor)
 /* ---- certificates ---- */
 
 static const char compare_certificates_script[] = {
-#include "compare_certificates.h"
-    0};
+#embed "compare_certificates.sh" suffix(, 0)
+};
 
 /* Tests the certificates of some virtual hosts on all nginx instances in parallel, as a client. */
 static void probe_certificates(struct hm_doctor *doctor, const json_t *sites)

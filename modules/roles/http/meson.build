@@ -15,8 +15,8 @@ page_parts = files(
   'page/traffic.js',
   'page/view.js',
 )
-page_bytes = custom_target('page_bytes', input: 'page/index.html', output: 'page_bytes.h', capture: true,
-  command: [embed_file, '@INPUT@'], depend_files: page_parts)
+page = custom_target('page', input: 'page/index.html', output: 'page.html', capture: true,
+  command: [find_program('assemble_page.py'), '@INPUT@'], depend_files: page_parts)
 module = {
   'sources': files(
     'all_routes.c',
@@ -56,7 +56,7 @@ module = {
     'status_page.c',
     'traffic.c',
     'zones.c',
-  ) + [page_bytes],
+  ) + [page],
   'dependencies': [cluster_problems, dns_protocol, microhttpd, jansson, site_operations, sodium, threads],
   'exports': ['commands', 'control_hooks'],
   'static_link_args': ['-lmicrohttpd'],

@@ -3,7 +3,7 @@
 #include "modules/roles/http/route_table.h"
 
 static const uint8_t page[] = {
-#include "modules/roles/http/page_bytes.h"
+#embed "modules/roles/http/page.html"
 };
 
 /* Headers of the page. The page itself restricts the policy further, to its own script and style,

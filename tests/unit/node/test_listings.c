@@ -284,7 +284,7 @@ TEST(test_concurrent_listings_are_spread_over_turns)
     for (uint64_t connection = 1; connection <= QUERY_COUNT; connection++) {
         hm_node_control(node, cluster.now, connection, hm_buf_view(&query));
     }
-    for (unsigned turn = 0; before < end; turn++) {
+    while (before < end) {
         drain(&cluster, leader_of(&cluster));
         assert_in_range(hm_listing_queue_total_work(node) - before, 1,
                         HM_LISTING_TURN_WORK + query_work);

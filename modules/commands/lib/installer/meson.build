@@ -1,7 +1,5 @@
 # What the setup steps of all modules share: the plan, generated files, node keys, and the wait for services.
-move_directory = custom_target('move_directory', input: 'move_directory.sh', output: 'move_directory.h',
-  capture: true, command: [embed_file, '@INPUT@'])
-installer_lib = static_library('hm_installer', move_directory,
+installer_lib = static_library('hm_installer',
   'nginx_generator.c',
   'nginx_listeners.c',
   'node_keys.c',

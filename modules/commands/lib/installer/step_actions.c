@@ -74,8 +74,8 @@ void hm_setup_file_fini(struct hm_setup_file *file)
 }
 
 static const char move_directory_script[] = {
-#include "move_directory.h"
-    0};
+#embed "move_directory.sh" suffix(, 0)
+};
 
 int hm_setup_quarantine(const char *directory)
 {

@@ -130,7 +130,7 @@ TEST(test_key_encryption_matches_the_specification_vectors)
 TEST(test_the_first_committed_secret_wins)
 {
     struct running running = {0};
-    uint8_t other[32] = "another node's secret, of 32 byt";
+    [[gnu::nonstring]] uint8_t other[32] = "another node's secret, of 32 byt";
     uint8_t hash[32];
     start_node(&running);
     send_key_request(&running, HM_DNS_KEY_ADD, "ns2");

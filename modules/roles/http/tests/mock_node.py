@@ -10,8 +10,8 @@ import time
 
 from paths import ROOT
 
-sys.path.append(str(ROOT / "modules"))
-from embed import read_page  # noqa: E402
+sys.path.append(str(ROOT / "modules/roles/http"))
+from assemble_page import read_page  # noqa: E402
 
 PAGE = read_page(ROOT / "modules/roles/http/page/index.html")
 START = 1_790_000_000

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""embed.py FILE: a file as bytes that C can include into an array; a page as role http sends it."""
+"""assemble_page.py FILE: prints the web UI as the role http sends it, as one page with its scripts and styles."""
 
 import base64
 import hashlib
@@ -29,6 +29,4 @@ def read_page(file):
 
 
 if __name__ == "__main__":
-    data = read_page(sys.argv[1]) if sys.argv[1].endswith(".html") else pathlib.Path(sys.argv[1]).read_bytes()
-    for at in range(0, len(data), 32):
-        print("".join(f"{byte}," for byte in data[at:at + 32]))
+    sys.stdout.buffer.write(read_page(sys.argv[1]))
