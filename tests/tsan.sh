@@ -9,8 +9,5 @@ system_tests=(
     modules/roles/store/tests/test_store.py::test_rows_are_read_and_written_over_http
 )
 export HIVEMIND_BUILD=build-tsan TSAN_OPTIONS="suppressions='$PWD/tests/tsan.supp'"
-# The runtime of gcc 12 does not start on kernels that randomize more than 28 address bits. A container may forbid setarch.
-launcher=()
-if setarch -R true 2>/dev/null; then launcher=(setarch -R); fi
-"${launcher[@]}" meson test -C build-tsan --timeout-multiplier 5 --print-errorlogs "${unit_tests[@]}"
-"${launcher[@]}" tests/python.sh -m pytest "${system_tests[@]}"
+meson test -C build-tsan --timeout-multiplier 5 --print-errorlogs "${unit_tests[@]}"
+tests/python.sh -m pytest "${system_tests[@]}"

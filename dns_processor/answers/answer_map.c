@@ -41,10 +41,8 @@ struct hm_dns_map {
     struct rcu_head rcu;
 };
 
-/* Reference count of this thread's liburcu registration. Uses the static TLS model, which takes
- * a few of the bytes that the program reserves for modules: with the dynamic model, the leak
- * sanitizer of gcc 12 misreads the memory and aborts the process. */
-static _Thread_local unsigned thread_users __attribute__((tls_model("initial-exec")));
+/* Reference count of this thread's liburcu registration. */
+static thread_local unsigned thread_users;
 
 void hm_dns_thread_enter(void)
 {

@@ -22,10 +22,7 @@ from paths import BUILD, PLAIN_BUILD
 DEADLINE_S = 20
 BACKS_OFF = "HIVEMIND_BACK_OFF" in os.environ  # not in benches, which measure times by until()
 HIVEMIND = BUILD / "bin" / "hivemind"
-# With so many modules the leak sanitizer of gcc 12 misreads how glibc lays out their thread-local data, and crashes.
-# The workaround is in LSAN_OPTIONS so that it still applies when a test sets ASAN_OPTIONS.
-ENVIRONMENT = {"UBSAN_OPTIONS": "halt_on_error=1", "LSAN_OPTIONS": "intercept_tls_get_addr=0",
-               "PATH": os.environ.get("PATH", "/usr/bin:/bin"), "LC_ALL": "C"}
+ENVIRONMENT = {"UBSAN_OPTIONS": "halt_on_error=1", "PATH": os.environ.get("PATH", "/usr/bin:/bin"), "LC_ALL": "C"}
 
 
 def corrupt_byte(data, offset):

@@ -4,7 +4,6 @@
 # writable directory. For a page of the manual, the first nginx block is checked.
 set -euo pipefail
 export PATH=$PATH:/usr/sbin
-export LSAN_OPTIONS=intercept_tls_get_addr=0 # as in cluster.py
 
 hivemind=("$(dirname "$0")/../exe_wrapper.sh" "$(realpath "$1")")
 place=$(mktemp -d)
