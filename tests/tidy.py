@@ -796,12 +796,12 @@ class Skipped(Exception):
 
 
 def formatting(tree):
-    tool = shutil.which("clang-format-14") or shutil.which("clang-format")
+    tool = shutil.which("clang-format-22") or shutil.which("clang-format")
     if tool is None:
         return ["clang-format is not installed (./build.sh tidy installs it)"]
     version = subprocess.run([tool, "--version"], capture_output=True, text=True, check=False).stdout
-    if "version 14." not in version:
-        raise Skipped("the sources follow clang-format 14 (Debian 12); other versions format them differently")
+    if "version 22." not in version:
+        raise Skipped("the sources follow clang-format 22; other versions format them differently")
     batches = [tree.c[i:i + 16] for i in range(0, len(tree.c), 16)]
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         found = pool.map(lambda b: run(tree, [tool, "--dry-run", "-Werror", "-style=file", *b]),
@@ -809,7 +809,7 @@ def formatting(tree):
         lines = [line for lines in found for line in lines
                  if re.match(r"[^\s:]+:\d+:\d+: ", line) or line.endswith(" failed")]
     counts = collections.Counter(line.split(":")[0] for line in lines)
-    return [f"{path}: {n} places; run clang-format -i" for path, n in sorted(counts.items())]
+    return [f"{path}: {n} places; run {os.path.basename(tool)} -i" for path, n in sorted(counts.items())]
 
 
 def shell(tree):
