@@ -105,7 +105,7 @@ uint64_t hm_hash_name_nocase(const struct hm_name *name)
 
 /* Fallback for processors without a CRC instruction, four bits per step. A 16-entry table needs
  * no initialization and fits in one cache line. */
-#define STEP(x)  (((x)&1) ? ((x) >> 1) ^ CRC32C_POLYNOMIAL : (x) >> 1)
+#define STEP(x)  (((x) & 1) ? ((x) >> 1) ^ CRC32C_POLYNOMIAL : (x) >> 1)
 #define ENTRY(x) STEP(STEP(STEP(STEP((uint32_t)(x)))))
 static const uint32_t crc_table[16] = {
     ENTRY(0), ENTRY(1), ENTRY(2),  ENTRY(3),  ENTRY(4),  ENTRY(5),  ENTRY(6),  ENTRY(7),

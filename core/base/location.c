@@ -5,7 +5,7 @@
 #include <string.h>
 
 #define EARTH_RADIUS_KM 6371.0
-#define RADIANS(angle)  ((angle)*M_PI / 180)
+#define RADIANS(angle)  ((angle) * M_PI / 180)
 
 bool hm_location_read(const char *text, struct hm_location *out)
 {

@@ -9,7 +9,7 @@
 #define OPTION(command, old, new) HM_RENAMED_OPTION, command, old, new, RENAMED(old, new)
 #define KEY(old, new)             HM_RENAMED_KEY, "", old, new, RENAMED(old, new)
 #define VARIABLE(old, new)        HM_RENAMED_VARIABLE, "", old, new, RENAMED("$" old, "$" new)
-#define TOPIC(old, new)           HM_RENAMED_TOPIC, "", old, new, "the help topic " RENAMED(old, new)
+#define TOPIC(old, new) HM_RENAMED_TOPIC, "", old, new, "the help topic " RENAMED(old, new)
 #define EVENT_KIND(old, new)                                                                     \
     HM_RENAMED_EVENT_KIND, "", old, new,                                                         \
         "the event kind '" old                                                                   \

@@ -20,7 +20,7 @@
 #define HM_TOKEN_PUBLIC_BYTES      32
 #define HM_TOKEN_SECRET_BYTES      64
 #define HM_TOKEN_CERTIFICATE_BYTES 1026
-#define HM_TOKEN_TEXT_BYTES        1428 /* size with a certificate and the final 0, without addresses */
+#define HM_TOKEN_TEXT_BYTES 1428 /* size with a certificate and the final 0, without addresses */
 
 struct hm_token {
     uint8_t key_hash[HM_TOKEN_HASH_BYTES];

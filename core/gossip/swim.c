@@ -3,9 +3,9 @@
 #include "core/gossip/swim_internal.h"
 
 #define INDIRECT_PER_PEER 4u /* concurrent indirect probes per requester */
-#define TIMEOUT_MS        150u /* timeout of each probe phase, in addition to latency_allowance_ms() */
-#define RTT_MAX_MS        1000u
-#define NONCE_TIME        0xfffull
+#define TIMEOUT_MS 150u /* timeout of each probe phase, in addition to latency_allowance_ms() */
+#define RTT_MAX_MS 1000u
+#define NONCE_TIME 0xfffull
 /* Number of helpers for indirect probes after a failed direct probe. */
 #define HELPERS           3u
 #define REFUSAL_WINDOW_MS 300u /* HM_SWIM_REFUSALS within this time mean a crash */

@@ -62,10 +62,8 @@ struct key {
 #define SECOND(byte) (IS_LETTER(byte) ? ((byte) - 'a') % 16 : (byte) / 16)
 #define LENGTH(byte) (IS_DIGIT(byte) ? 1 : IS_LETTER(byte) ? 2 : 3)
 
-#define CODE(byte)                                                                          \
-    {                                                                                       \
-        (uint8_t)(FIRST(byte)), (uint8_t)(SECOND(byte)), (byte) % 16, (uint8_t)LENGTH(byte) \
-    }
+#define CODE(byte) \
+    {(uint8_t)(FIRST(byte)), (uint8_t)(SECOND(byte)), (byte) % 16, (uint8_t)LENGTH(byte)}
 #define FOUR(byte)    CODE(byte), CODE((byte) + 1), CODE((byte) + 2), CODE((byte) + 3)
 #define SIXTEEN(byte) FOUR(byte), FOUR((byte) + 4), FOUR((byte) + 8), FOUR((byte) + 12)
 #define SIXTY_FOUR(byte) \

@@ -57,7 +57,7 @@ struct answer {
     struct answer_record {
         struct hm_dns_record_head head;
         struct hm_bytes rdata;
-    } * records;
+    } *records;
     size_t count;
 };
 

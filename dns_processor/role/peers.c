@@ -15,7 +15,7 @@ struct pending_survey {
     struct {
         uint64_t request_id; /* id of the request to the peer; 0 once the peer has replied */
         struct hm_name node;
-    } * requested;
+    } *requested;
     size_t queried_count;
     size_t missing;
 };

@@ -60,10 +60,7 @@ struct hm_dns {
 
 /* Describes the field of struct hm_dns that points to a subsystem's private state. The state is
  * allocated and zeroed before the first hook, and freed after the last hook. */
-#define HM_DNS_STATE(field)                                                 \
-    {                                                                       \
-        offsetof(struct hm_dns, field), sizeof *((struct hm_dns *)0)->field \
-    }
+#define HM_DNS_STATE(field) {offsetof(struct hm_dns, field), sizeof *((struct hm_dns *)0)->field}
 
 /* The hooks of a subsystem. Unused hooks are NULL. */
 struct hm_dns_subsystem {

@@ -11,10 +11,7 @@
 enum hm_score_input { HM_DELAY_MS, HM_RESPONSE_MS, HM_DISTANCE_KM, HM_ERRORS, HM_SCORE_INPUTS };
 
 /* The default weight of each input. */
-#define HM_ROUTER_FACTORS   \
-    {                       \
-        0.01, 1, 0.02, 1000 \
-    }
+#define HM_ROUTER_FACTORS {0.01, 1, 0.02, 1000}
 
 /* The upstream's scoring parameters and the client's location. */
 struct hm_router {

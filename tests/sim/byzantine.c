@@ -49,11 +49,15 @@ static const struct hm_request_type requests[] = {
     {0},
 };
 
-#define READER_ROLE(role)                                                                       \
-    {                                                                                           \
-        .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = role,                             \
-        .roles = (const char *const[]){role, 0}, .feeds = HM_FEEDS_STATE, .requests = requests, \
-        .role_request = answer_request,                                                         \
+#define READER_ROLE(role)                        \
+    {                                            \
+        .abi = HM_MODULE_ABI,                    \
+        .kind = HM_MODULE_ROLE,                  \
+        .name = role,                            \
+        .roles = (const char *const[]){role, 0}, \
+        .feeds = HM_FEEDS_STATE,                 \
+        .requests = requests,                    \
+        .role_request = answer_request,          \
     }
 
 static const struct hm_module reader_roles[] = {

@@ -136,7 +136,7 @@ struct cluster {
     struct term_leader {
         uint64_t term;
         struct hm_id id;
-    } * leaders;
+    } *leaders;
     size_t leader_count;
     struct hm_id joined[256]; /* ids that some control node knew as members */
     size_t joined_count;

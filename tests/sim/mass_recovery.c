@@ -18,9 +18,9 @@
 #define POLL_INTERVAL_MS 20u
 #define IN_MS            20000u
 #define FOLLOW_MS        5000u
-#define GRACE_MS         10000u /* unresponsive hosts may only be lagging, and stay members this long */
-#define SETTLE_MS        25000u /* hosts that died during the outage are removed by then */
-#define LATE_HOSTS       8u     /* hosts that start after the backup, if there is one */
+#define GRACE_MS   10000u /* unresponsive hosts may only be lagging, and stay members this long */
+#define SETTLE_MS  25000u /* hosts that died during the outage are removed by then */
+#define LATE_HOSTS 8u     /* hosts that start after the backup, if there is one */
 
 /* ---- roles ---- */
 

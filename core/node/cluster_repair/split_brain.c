@@ -15,10 +15,10 @@
 #include <stdio.h>
 
 #define ANNOUNCE_INTERVAL_MS 5000u
-#define FORGET_MS            16000u /* after three missed messages, the other cluster is considered gone */
-#define SETTLE_MS            1000u  /* time to commit the proposals from before the clusters met */
-#define NO_QUORUM_MS         10000u /* after this long without a quorum, a node decides alone */
-#define STOP_MS              150u   /* time to flush the send queue */
+#define FORGET_MS    16000u /* after three missed messages, the other cluster is considered gone */
+#define SETTLE_MS    1000u  /* time to commit the proposals from before the clusters met */
+#define NO_QUORUM_MS 10000u /* after this long without a quorum, a node decides alone */
+#define STOP_MS      150u   /* time to flush the send queue */
 
 /* A zeroed struct is a valid initial state. */
 struct hm_split_brain {

@@ -6,9 +6,9 @@
 
 #include "core/node/runtime/io_queue.h"
 
-#define TRIES          3u
-#define TRY_GAP_MS     200u
-#define SILENT_MS      5000u /* test timeout; a machine that is booting or runs many nodes is slow */
+#define TRIES      3u
+#define TRY_GAP_MS 200u
+#define SILENT_MS  5000u /* test timeout; a machine that is booting or runs many nodes is slow */
 #define UDP_TIMEOUT_MS 1000u /* timeout for UDP after TCP has worked */
 #define WITNESS_MS     2000u /* timeout for the observers' probes of the joiner */
 

@@ -4,9 +4,9 @@
 
 #include <string.h>
 
-#define PAGE_ENTRIES         4096u
-#define PAGE_BYTES           (1u << 20) /* this size plus one entry of any size fits into a message */
-#define WAIT_MAX_MS          30000u
+#define PAGE_ENTRIES 4096u
+#define PAGE_BYTES   (1u << 20) /* this size plus one entry of any size fits into a message */
+#define WAIT_MAX_MS  30000u
 #define SESSION_PREFIX_BYTES 9u /* bytes shown: the timestamp, and 18 of the 74 random bits */
 
 bool hm_log_reads_is_shortened(const struct hm_id *session)

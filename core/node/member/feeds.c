@@ -11,9 +11,9 @@
 #include "core/node/runtime/policy.h"
 #include "core/node/runtime/trusted_nodes.h"
 
-#define LEAP_EVENTS          1000u /* a node that lags by more member events fetches a new slice */
-#define REQUEST_MS           1000u /* interval between pulls of rejected events from control nodes */
-#define FORGERIES_MAX        100u /* invalid signatures per interval, after which verification stops */
+#define LEAP_EVENTS   1000u /* a node that lags by more member events fetches a new slice */
+#define REQUEST_MS    1000u /* interval between pulls of rejected events from control nodes */
+#define FORGERIES_MAX 100u  /* invalid signatures per interval, after which verification stops */
 #define UNANSWERED_PULLS_MAX 2u /* unanswered pulls before the feed is restarted */
 
 /* Events that this node has rejected. They may be genuine: the signer may be a control node that

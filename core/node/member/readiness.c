@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-#define CHECK_INTERVAL_MS      5000u /* check interval; shorter than SWIM retains a temporary member */
+#define CHECK_INTERVAL_MS 5000u /* check interval; shorter than SWIM retains a temporary member */
 #define FAST_CHECK_INTERVAL_MS 500u /* interval while a role is missing, or may be */
 /* A role is missing only after its members have been down for this long, which tolerates quick
  * restarts. */

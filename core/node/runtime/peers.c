@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#define SPREAD_MEMBERS       100u /* a smaller cluster cannot overload its control nodes with retries */
+#define SPREAD_MEMBERS 100u /* a smaller cluster cannot overload its control nodes with retries */
 #define SPREAD_DOUBLINGS_MAX 5u
 #define SPREAD_FIRST_MS      4u /* for each SPREAD_MEMBERS members */
 

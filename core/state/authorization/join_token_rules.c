@@ -15,8 +15,8 @@
            */
 /* Maximum lifetime of a token that is not offline or ephemeral. */
 #define HM_STATE_TOKEN_LASTS_MS (7 * HM_TOKEN_DAY_MS)
-#define RETENTION_MS            HM_TOKEN_DAY_MS /* retention after expiry, so that errors can report it */
-#define MACHINES_MAX            64u /* maximum number of machines in a struct token_view */
+#define RETENTION_MS HM_TOKEN_DAY_MS /* retention after expiry, so that errors can report it */
+#define MACHINES_MAX 64u             /* maximum number of machines in a struct token_view */
 
 uint32_t hm_state_token_id(struct hm_bytes public_key)
 {

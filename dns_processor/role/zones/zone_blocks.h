@@ -20,7 +20,7 @@ struct hm_dns_blocks {
     struct {
         struct hm_bytes first; /* first name in the block */
         struct hm_bytes value;
-    } * items;
+    } *items;
     size_t count;
     size_t bytes;
     char generation[HM_DNS_GENERATION_BYTES]; /* hash of the content */

@@ -204,7 +204,7 @@ static int run_preflight(struct hm_setup_steps *steps)
 
 static int run_steps(struct hm_setup_plan *plan)
 {
-    static int (*const first[])(struct hm_setup_steps * steps) = {
+    static int (*const first[])(struct hm_setup_steps *steps) = {
         hm_setup_step_port,        hm_setup_step_prefix,        run_preflight,
         hm_setup_step_user,        hm_setup_step_restore,       hm_setup_step_node_key,
         hm_setup_step_key,         hm_setup_step_configuration, hm_setup_step_service,

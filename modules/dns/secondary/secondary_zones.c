@@ -30,8 +30,8 @@
 #define STATES_PER_REPLY_MAX 1500u /* maximum number of zone states in one reply */
 #define SILENT_RETRY_MAX_S   60u   /* longest delay between tries while there is no image */
 #define NOTIFIED_MS          1000u /* shortest interval between checks because of notifications */
-#define TIME_MAX_S           2419200u /* four weeks: limit for the intervals `refresh` and `retry` */
-#define PERSIST_MS           60000u   /* shortest interval between writes of a zone to the disk */
+#define TIME_MAX_S 2419200u        /* four weeks: limit for the intervals `refresh` and `retry` */
+#define PERSIST_MS 60000u          /* shortest interval between writes of a zone to the disk */
 /* The last check time is saved again after 1/8 of the zone's expiry time. */
 #define SAVE_FRACTION       8u
 #define FILE_FORMAT_VERSION 1u
@@ -369,8 +369,8 @@ static void answer_command(struct hm_dns *dns, struct zone *zone,
 static void log_refresh(struct hm_dns *dns, const struct zone *zone,
                         const struct hm_dns_refresh *refresh)
 {
-    static const char *const how[] = {
-        [HM_DNS_REFRESH_CHANGES] = "changes", [HM_DNS_REFRESH_FULL] = "full"};
+    static const char *const how[] = {[HM_DNS_REFRESH_CHANGES] = "changes",
+                                      [HM_DNS_REFRESH_FULL] = "full"};
     if (refresh->result >= HM_DNS_REFRESH_CHANGES) {
         hm_module_log(dns->ctx, HM_LOG_INFO, "zone transferred",
                       "zone=%s serial=%u from=%s how=%s names=%zu", zone->name,

@@ -203,12 +203,15 @@ static const struct hm_conf_key node_keys[] = {ENABLE_KEY, HM_CONSUL_IGNORED("re
 static const struct hm_conf_key service_keys[] = {HM_CONSUL_ID_KEY, ENABLE_KEY,
                                                   HM_CONSUL_IGNORED("reason")};
 
-#define READ(what, keys, handler, summary)                                                  \
-    {                                                                                       \
-        .method = "GET", .path = "/v1/agent/" what, .right = HM_HTTP_READ, .help = summary, \
-        .parameters = {keys, HM_COUNT(keys), "Optional parameters."}, .handle = handler,    \
-        .example = "$URL/v1/agent/" what, .answer = "{}"                                    \
-    }
+#define READ(what, keys, handler, summary)                         \
+    {.method = "GET",                                              \
+     .path = "/v1/agent/" what,                                    \
+     .right = HM_HTTP_READ,                                        \
+     .help = summary,                                              \
+     .parameters = {keys, HM_COUNT(keys), "Optional parameters."}, \
+     .handle = handler,                                            \
+     .example = "$URL/v1/agent/" what,                             \
+     .answer = "{}"}
 
 const struct hm_http_route hm_consul_agent[] = {
     READ("services", own_keys, get_local_services, "list the services of this host by ID"),

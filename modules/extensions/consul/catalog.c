@@ -443,12 +443,16 @@ static const struct hm_conf_key checks_keys[] = {SERVICE_KEY, COMMON_KEYS};
 static const struct hm_conf_key state_keys[] = {
     {"state", HM_CONF_CHOICE, .choices = states, .help = "health check state"}, COMMON_KEYS};
 
-#define READ(what, keys, handler, same, summary, response)                            \
-    {                                                                                 \
-        .method = "GET", .path = "/v1/" what, .right = HM_HTTP_READ, .shared = same,  \
-        .help = summary, .parameters = {keys, HM_COUNT(keys), "Request parameters."}, \
-        .handle = handler, .example = "$URL/v1/" what, .answer = response             \
-    }
+#define READ(what, keys, handler, same, summary, response)        \
+    {.method = "GET",                                             \
+     .path = "/v1/" what,                                         \
+     .right = HM_HTTP_READ,                                       \
+     .shared = same,                                              \
+     .help = summary,                                             \
+     .parameters = {keys, HM_COUNT(keys), "Request parameters."}, \
+     .handle = handler,                                           \
+     .example = "$URL/v1/" what,                                  \
+     .answer = response}
 
 const struct hm_http_route hm_consul_reads[] = {
     READ("health/service/{service}", health_keys, get_instances, true,

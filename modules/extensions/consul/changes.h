@@ -24,12 +24,16 @@ void hm_consul_change(struct hm_http_call *call);
 #define HM_CONSUL_IGNORED(word) {word, HM_CONF_TEXT, .help = "accepted and ignored"}
 #define HM_CONSUL_ID_KEY {"id", HM_CONF_TEXT, .min = 1, .max = HM_CONSUL_CHECK_ID_MAX, .help = "ID"}
 /* clang-format on */
-#define HM_CONSUL_CHANGE(verb, what, keys, handler, summary)                                \
-    {                                                                                       \
-        .method = verb, .path = "/v1/agent/" what, .right = HM_HTTP_ANNOUNCE, .raw = true,  \
-        .help = summary, .parameters = {keys, HM_COUNT(keys), "Which."}, .handle = handler, \
-        .example = "-X " verb " $URL/v1/agent/" what, .answer = ""                          \
-    }
+#define HM_CONSUL_CHANGE(verb, what, keys, handler, summary) \
+    {.method = verb,                                         \
+     .path = "/v1/agent/" what,                              \
+     .right = HM_HTTP_ANNOUNCE,                              \
+     .raw = true,                                            \
+     .help = summary,                                        \
+     .parameters = {keys, HM_COUNT(keys), "Which."},         \
+     .handle = handler,                                      \
+     .example = "-X " verb " $URL/v1/agent/" what,           \
+     .answer = ""}
 /* Clients written for Consul before 1.0 send changes with GET. */
 #define HM_CONSUL_CHANGES(what, keys, handler, summary)    \
     HM_CONSUL_CHANGE("PUT", what, keys, handler, summary), \

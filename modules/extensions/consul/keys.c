@@ -629,13 +629,17 @@ static const struct hm_conf_key list_keys[] = {BLOCKS, HINTS};
 static const struct hm_conf_key hints[] = {HINTS};
 /* clang-format on */
 
-#define ROUTE(verb, what, level, keys, handler, summary, response)                        \
-    {                                                                                     \
-        .method = verb, .path = "/v1/" what, .right = level, .raw = level > HM_HTTP_READ, \
-        .help = summary, .parameters = {keys, HM_COUNT(keys), "Request parameters."},     \
-        .handle = handler, .example = "-X " verb " $URL/v1/" what, .answer = response,    \
-        .is_unaudited = true                                                              \
-    }
+#define ROUTE(verb, what, level, keys, handler, summary, response) \
+    {.method = verb,                                               \
+     .path = "/v1/" what,                                          \
+     .right = level,                                               \
+     .raw = level > HM_HTTP_READ,                                  \
+     .help = summary,                                              \
+     .parameters = {keys, HM_COUNT(keys), "Request parameters."},  \
+     .handle = handler,                                            \
+     .example = "-X " verb " $URL/v1/" what,                       \
+     .answer = response,                                           \
+     .is_unaudited = true}
 
 const struct hm_http_route hm_consul_keys[] = {
     ROUTE("GET", "kv/{key}", HM_HTTP_READ, read_keys, serve_key,

@@ -512,10 +512,8 @@ static void on_status(struct hm_module_ctx *ctx)
 
 /* ---- settings ---- */
 
-#define NUMBER(word, text)                                                         \
-    {                                                                              \
-        .name = word, .type = HM_CONF_INTEGER, .min = 1, .max = 1000, .help = text \
-    }
+#define NUMBER(word, text) \
+    {.name = word, .type = HM_CONF_INTEGER, .min = 1, .max = 1000, .help = text}
 static const struct hm_conf_key pool_keys[] = {
     {"service", HM_CONF_SERVICE, .required = true,
      .help = "service that the hosts of the pool run"},

@@ -203,11 +203,8 @@ static int run_list(struct hm_invocation *invocation)
 
 /* ---- the commands ---- */
 
-#define TEXT_KEY(key_name, ...)                                         \
-    {                                                                   \
-        .name = key_name, .type = HM_CONF_TEXT, .max = 255, __VA_ARGS__ \
-    }
-#define NAME_KEY TEXT_KEY("name", .min = 1, .required = true)
+#define TEXT_KEY(key_name, ...) {.name = key_name, .type = HM_CONF_TEXT, .max = 255, __VA_ARGS__}
+#define NAME_KEY                TEXT_KEY("name", .min = 1, .required = true)
 
 static const struct hm_conf_key register_keys[] = {NAME_KEY, TEXT_KEY("owner", .min = 1), {0}};
 static const struct hm_conf_key check_keys[] = {NAME_KEY, {0}};

@@ -112,16 +112,11 @@ static void decode_query(const struct hm_http_input *, struct hm_bytes reply,
 
 /* ---- the table ---- */
 
-#define TEXT_KEY(key_name, key_help, ...)                                                 \
-    {                                                                                     \
-        .name = key_name, .type = HM_CONF_TEXT, .help = key_help, .max = 255, __VA_ARGS__ \
-    }
+#define TEXT_KEY(key_name, key_help, ...) \
+    {.name = key_name, .type = HM_CONF_TEXT, .help = key_help, .max = 255, __VA_ARGS__}
 #define NAME_KEY \
     TEXT_KEY("name", "The unique name, which can be any text", .min = 1, .required = true)
-#define PARAMETERS(keys)                            \
-    {                                               \
-        keys, HM_COUNT(keys), "Request parameters." \
-    }
+#define PARAMETERS(keys) {keys, HM_COUNT(keys), "Request parameters."}
 #define ITEM_EXAMPLE                                                           \
     "{\"name\": \"user:ann\", \"owner\": \"chat-1\", \"index\": 7, \"time\": " \
     "\"2026-01-31T18:00:00.000Z\"}"

@@ -242,21 +242,20 @@ static const struct hm_http_change_stream changes_stream = {"dataset", encode_st
 
 /* ---- the table ---- */
 
-#define DATASET_KEY                                                                        \
-    {                                                                                      \
-        .name = "dataset", .type = HM_CONF_LABEL, .required = true, .help = "dataset name" \
-    }
-#define ROW_KEY                                                                       \
-    {                                                                                 \
-        .name = "key", .type = HM_CONF_TEXT, .required = true, .min = 1, .max = 1024, \
-        .help = "row key"                                                             \
-    }
-#define VERSION_KEY                                                                             \
-    {                                                                                           \
-        .name = "version", .type = HM_CONF_TEXT, .absent = "none",                              \
-        .help =                                                                                 \
-            "`version` of an earlier response; wait until the replica has reached this version" \
-    }
+#define DATASET_KEY \
+    {.name = "dataset", .type = HM_CONF_LABEL, .required = true, .help = "dataset name"}
+#define ROW_KEY            \
+    {.name = "key",        \
+     .type = HM_CONF_TEXT, \
+     .required = true,     \
+     .min = 1,             \
+     .max = 1024,          \
+     .help = "row key"}
+#define VERSION_KEY        \
+    {.name = "version",    \
+     .type = HM_CONF_TEXT, \
+     .absent = "none",     \
+     .help = "`version` of an earlier response; wait until the replica has reached this version"}
 
 /* All writes use the first two keys; row writes also use the third. */
 static const struct hm_conf_key write_keys[] = {
@@ -307,14 +306,19 @@ static const struct hm_conf_key list_keys[] = {
     "\"hgIO..\"}"
 
 /* A route that changes a row. */
-#define CHANGES_ROW(verb, key_count, about, summary, curl, reply)                           \
-    {                                                                                       \
-        .method = verb, .path = "/store/{dataset}/{key}", .number = HM_STORE_REQUEST_WRITE, \
-        .permission = HM_HTTP_WRITE, .help = summary,                                       \
-        .parameters = {write_keys, key_count, about}, .example = curl, .response = reply,   \
-        .has_raw_body = true, .is_unaudited = true, .encode = encode_row_change,            \
-        .decode = decode_write                                                              \
-    }
+#define CHANGES_ROW(verb, key_count, about, summary, curl, reply) \
+    {.method = verb,                                              \
+     .path = "/store/{dataset}/{key}",                            \
+     .number = HM_STORE_REQUEST_WRITE,                            \
+     .permission = HM_HTTP_WRITE,                                 \
+     .help = summary,                                             \
+     .parameters = {write_keys, key_count, about},                \
+     .example = curl,                                             \
+     .response = reply,                                           \
+     .has_raw_body = true,                                        \
+     .is_unaudited = true,                                        \
+     .encode = encode_row_change,                                 \
+     .decode = decode_write}
 
 static const struct hm_http_path paths[] = {
     {

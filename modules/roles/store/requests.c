@@ -14,20 +14,20 @@
 /* A read that takes longer is retried in the slow-read thread, so that it does not block others. */
 #define FAST_READ_MS 20u
 
-#define VERSION_MS        5000u /* time that a read waits for the version that the client requires */
-#define BEHIND_MS         1000u /* time to wait for changes that a client saw on another replica */
-#define WAITS_MAX         512u /* maximum reads per dataset that wait for a version; the oldest fail */
-#define FOLLOW_MS         25000u   /* long-poll timeout */
+#define VERSION_MS 5000u  /* time that a read waits for the version that the client requires */
+#define BEHIND_MS  1000u  /* time to wait for changes that a client saw on another replica */
+#define WAITS_MAX  512u   /* maximum reads per dataset that wait for a version; the oldest fail */
+#define FOLLOW_MS  25000u /* long-poll timeout */
 #define FORWARDED_POLL_MS 3000u    /* long-poll timeout of a forwarded request */
 #define KEY_SPREAD        0x10000u /* range of the random part of a generated key */
 #define PASS_MS           2500u    /* timeout for a forwarded request */
-#define PASS_BYTES        128u /* the timeout PASS_MS grows by 1 ms per this many bytes of a request */
-#define CLOCK_MS          60000u /* how long a measured clock offset stays valid */
-#define DRIFT_MS          500u   /* allowance for clock drift within CLOCK_MS */
-#define READY_MS          2000u  /* time to wait for a ready replica, for example after `create` */
-#define STARTING_MS       4000u  /* an intact replica is ready by then, even without its peers */
-#define QUEUED_MS         5000u  /* longest queueing time for a slow request */
-#define REPEATS_MAX       3u /* repeats of a write to one replica, to learn its release and clocks */
+#define PASS_BYTES  128u   /* the timeout PASS_MS grows by 1 ms per this many bytes of a request */
+#define CLOCK_MS    60000u /* how long a measured clock offset stays valid */
+#define DRIFT_MS    500u   /* allowance for clock drift within CLOCK_MS */
+#define READY_MS    2000u  /* time to wait for a ready replica, for example after `create` */
+#define STARTING_MS 4000u  /* an intact replica is ready by then, even without its peers */
+#define QUEUED_MS   5000u  /* longest queueing time for a slow request */
+#define REPEATS_MAX 3u     /* repeats of a write to one replica, to learn its release and clocks */
 
 /* ---- forwarding ---- */
 

@@ -24,7 +24,7 @@ enum hm_vip_request_number {
     HM_VIP_ENDPOINTS, /* no body; the reply is vip_endpoints */
 };
 
-#define HM_VIP_SCOPE      "vip" HM_FLOATING_SCOPE_SUFFIX /* one record per VIP, keyed by its address */
+#define HM_VIP_SCOPE "vip" HM_FLOATING_SCOPE_SUFFIX /* one record per VIP, keyed by its address */
 #define HM_VIP_DNS_SCOPE  "vip" HM_DNS_SCOPE_SUFFIX /* the VIPs that virtual hosts resolve to */
 #define HM_VIP_TEXT_BYTES 400u                      /* size of a reply's message or JSON */
 

@@ -12,7 +12,7 @@ struct hm_text_map {
     struct hm_text_entry {
         struct hm_bytes key;
         void *value;
-    } * entries;
+    } *entries;
     size_t count;
     struct hm_index index;
 };

@@ -21,7 +21,7 @@ struct hm_site_file {
         struct hm_bytes name;
         const char *file;
         uint32_t line;
-    } * places; /* of each name that was read, including the redirects */
+    } *places; /* of each name that was read, including the redirects */
     size_t place_count;
     struct hm_index by_name; /* of `places` */
     bool has_exclusive;      /* a site has the obsolete key `exclusive` */

@@ -169,7 +169,7 @@ static void answer(struct client *client, enum hm_status status)
 {
     const char *text = hm_status_text(status);
     uv_buf_t bufs[2] = {uv_buf_init((char *)(uintptr_t)text, (unsigned)strlen(text)),
-                        uv_buf_init((char *)(uintptr_t) "\n", 1)};
+                        uv_buf_init((char *)(uintptr_t)"\n", 1)};
     uv_write(&client->write, (uv_stream_t *)&client->tcp, bufs, 2, NULL);
 }
 

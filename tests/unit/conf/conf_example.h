@@ -6,10 +6,7 @@
 #include "core/conf/parser.h"
 #include "modules/roles/host/settings.h"
 
-#define EXAMPLE_SCHEMA(rows, text)                                      \
-    {                                                                   \
-        .keys = rows, .count = sizeof rows / sizeof *rows, .help = text \
-    }
+#define EXAMPLE_SCHEMA(rows, text) {.keys = rows, .count = sizeof rows / sizeof *rows, .help = text}
 
 static const struct hm_conf_key example_control_keys[] = {
     {.name = "bootstrap", .type = HM_CONF_FLAG, .fallback = "false", .help = "found a cluster"},

@@ -123,11 +123,12 @@ static void send_requests(struct fixture *fixture)
 }
 
 /* The endpoints from `first` to `last` got this percentage: exactly for 0 and 100. */
-#define assert_percent(fixture, first, last, percent)                                            \
-    do {                                                                                         \
-        unsigned margin_ = (percent) % 100 ? REQUESTS / 50 : 0;                                  \
-        assert_in_range(HM_SUM((fixture)->hits + (first), (last) + 1 - (first), hits, *hits),    \
-                        (percent)*REQUESTS / 100 - margin_, (percent)*REQUESTS / 100 + margin_); \
+#define assert_percent(fixture, first, last, percent)                                         \
+    do {                                                                                      \
+        unsigned margin_ = (percent) % 100 ? REQUESTS / 50 : 0;                               \
+        assert_in_range(HM_SUM((fixture)->hits + (first), (last) + 1 - (first), hits, *hits), \
+                        (percent) * REQUESTS / 100 - margin_,                                 \
+                        (percent) * REQUESTS / 100 + margin_);                                \
     } while (0)
 
 static void stick_to(struct fixture *fixture, uint32_t number)

@@ -550,7 +550,7 @@ static void fill_records(struct hm_state *state, uint32_t count)
 {
     struct hm_member first_member = member_of(1, "c1");
     struct hm_record *records = hm_alloc(count, sizeof *records);
-    char(*keys)[12] = hm_alloc(count, sizeof *keys);
+    char (*keys)[12] = hm_alloc(count, sizeof *keys);
     struct hm_message message = {.kind = HM_MSG_state_snapshot,
                                  .state_snapshot = {.cluster = CLUSTER,
                                                     .epoch = 1,

@@ -201,10 +201,8 @@ int hm_read_standard_input(size_t max_bytes, struct hm_buf *input);
  * `max_bytes` bytes of standard input, stored in `input`. The command must have the option
  * HM_OPTION_TRIM, which removes a trailing newline. Returns EXIT_OK, or the exit code after
  * printing the reason. */
-#define HM_OPTION_TRIM                                                                  \
-    {                                                                                   \
-        "trim-newline", 'n', NULL, 0, "Remove the trailing newline from standard input" \
-    }
+#define HM_OPTION_TRIM \
+    {"trim-newline", 'n', NULL, 0, "Remove the trailing newline from standard input"}
 int hm_invocation_read_data(const struct hm_invocation *invocation, const char *text,
                             size_t max_bytes, struct hm_buf *input, struct hm_bytes *out);
 /* For a `check` callback: rejects -n unless the data comes from standard input. */

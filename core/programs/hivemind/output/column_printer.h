@@ -35,17 +35,17 @@ struct hm_rows {
 };
 
 /* Type and offset of `field` in `struct hm_NAME`. */
-#define HM_AT(name, field)                                   \
-    .type = _Generic(((struct hm_##name *)0)->field, uint8_t \
-                     : HM_FIELD_u8, uint16_t                 \
-                     : HM_FIELD_u16, uint32_t                \
-                     : HM_FIELD_u32, uint64_t                \
-                     : HM_FIELD_u64, bool                    \
-                     : HM_FIELD_flag, struct hm_id           \
-                     : HM_FIELD_id, struct hm_name           \
-                     : HM_FIELD_name, struct hm_addr         \
-                     : HM_FIELD_addr, struct hm_bytes        \
-                     : HM_FIELD_text),                       \
+#define HM_AT(name, field)                           \
+    .type = _Generic(((struct hm_##name *)0)->field, \
+        uint8_t: HM_FIELD_u8,                        \
+        uint16_t: HM_FIELD_u16,                      \
+        uint32_t: HM_FIELD_u32,                      \
+        uint64_t: HM_FIELD_u64,                      \
+        bool: HM_FIELD_flag,                         \
+        struct hm_id: HM_FIELD_id,                   \
+        struct hm_name: HM_FIELD_name,               \
+        struct hm_addr: HM_FIELD_addr,               \
+        struct hm_bytes: HM_FIELD_text),             \
     .offset = offsetof(struct hm_##name, field)
 
 /* The same for a list of structs, whose items `rows` describes. */

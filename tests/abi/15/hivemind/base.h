@@ -176,8 +176,8 @@ void hm_sort(void *array, size_t count, size_t size, int (*compare)(const void *
     })
 
 /* The minimum and the maximum of two unsigned numbers. Each argument is evaluated once. */
-#define hm_min(a, b) _Generic((a) + (b), uint64_t : hm_min_u64, default : hm_min_u32)(a, b)
-#define hm_max(a, b) _Generic((a) + (b), uint64_t : hm_max_u64, default : hm_max_u32)(a, b)
+#define hm_min(a, b) _Generic((a) + (b), uint64_t: hm_min_u64, default: hm_min_u32)(a, b)
+#define hm_max(a, b) _Generic((a) + (b), uint64_t: hm_max_u64, default: hm_max_u32)(a, b)
 
 static inline uint64_t hm_min_u64(uint64_t a, uint64_t b)
 {

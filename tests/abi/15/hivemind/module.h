@@ -419,8 +419,8 @@ bool hm_module_is_reachable(const struct hm_module_ctx *ctx, const struct hm_add
  *   matches no suffix is rejected.
  * - nginx.vhosts_closed: the stored IP allowlists of virtual hosts. The core maintains them; the
  *   role can only add a missing record. */
-#define HM_ROLE_DNS               "dns" /* its nodes may also run commands: see hm_module_authorize_command */
-#define HM_SCOPE_ZONES            "dns.zones"
+#define HM_ROLE_DNS    "dns" /* its nodes may also run commands: see hm_module_authorize_command */
+#define HM_SCOPE_ZONES "dns.zones"
 #define HM_SCOPE_ZONE_SERVERS     "dns.zones_named"
 #define HM_SCOPE_VHOSTS_ALLOW     "dns.vhosts_allow"
 #define HM_SCOPE_VHOST_ALLOWLISTS "nginx.vhosts_closed"

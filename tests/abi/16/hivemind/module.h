@@ -422,8 +422,8 @@ bool hm_module_is_reachable(const struct hm_module_ctx *ctx, const struct hm_add
  *   matches no suffix is rejected.
  * - nginx.vhosts_closed: the IP allowlists that release 1.3 has stored. They are read-only, and the
  *   first change of a site deletes them. */
-#define HM_ROLE_DNS               "dns" /* its nodes may also run commands: see hm_module_authorize_command */
-#define HM_SCOPE_ZONES            "dns.zones"
+#define HM_ROLE_DNS    "dns" /* its nodes may also run commands: see hm_module_authorize_command */
+#define HM_SCOPE_ZONES "dns.zones"
 #define HM_SCOPE_ZONE_SERVERS     "dns.zones_named"
 #define HM_SCOPE_VHOSTS_ALLOW     "dns.vhosts_allow"
 #define HM_SCOPE_VHOST_ALLOWLISTS "nginx.vhosts_closed"

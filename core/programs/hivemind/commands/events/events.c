@@ -24,7 +24,7 @@
 #define WATCH_MS    1000 /* longest interval at which the derived events are computed */
 #define BATCH_MS    250  /* pause in which a busy log accumulates events, if problems are watched */
 #define RETRY_MS    500  /* pause after a failed request */
-#define SAVE_MS     5000 /* interval at which the state file records events that were filtered out */
+#define SAVE_MS 5000 /* interval at which the state file records events that were filtered out */
 
 /* The kinds that are derived from the traffic. They are reported only if --kind names them. */
 #define SERVICE_ERRORS         "service_errors"

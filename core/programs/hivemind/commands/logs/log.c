@@ -159,11 +159,13 @@ static void check_change(struct hm_invocation *invocation, struct argp_state *st
 
 static int run_change(struct hm_invocation *invocation);
 
-#define CHANGE(name_, words_, help_, example_)                                                     \
-    {                                                                                              \
-        .name = name_, .words = words_, .help = help_, .example = example_, .check = check_change, \
-        .run = run_change                                                                          \
-    }
+#define CHANGE(name_, words_, help_, example_) \
+    {.name = name_,                            \
+     .words = words_,                          \
+     .help = help_,                            \
+     .example = example_,                      \
+     .check = check_change,                    \
+     .run = run_change}
 
 static const struct hm_command changes[] = {
     [HM_LOG_CHANGE_ADD] =

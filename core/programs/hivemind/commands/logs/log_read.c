@@ -8,14 +8,8 @@
 
 enum { KEY_FROM = 'n', KEY_TO = 'e', KEY_LOCAL = 'l', KEY_RAW = 'r' };
 
-#define FROM                                                                                 \
-    {                                                                                        \
-        "from", KEY_FROM, "I", 0, "Start at this index (default: the oldest retained entry)" \
-    }
-#define RAW                                                            \
-    {                                                                  \
-        "raw", KEY_RAW, NULL, 0, "Print only the bytes of the entries" \
-    }
+#define FROM {"from", KEY_FROM, "I", 0, "Start at this index (default: the oldest retained entry)"}
+#define RAW  {"raw", KEY_RAW, NULL, 0, "Print only the bytes of the entries"}
 
 static const struct argp_option read_options[] = {
     FROM,

@@ -4,14 +4,12 @@
 #include "core/programs/hivemind/commands/services/change_effect.h"
 
 #define HM_KEY_WAIT_HEALTHY 0x2f0
-#define HM_OPTION_WAIT_HEALTHY                                                                    \
-    {                                                                                             \
-        "wait-healthy", HM_KEY_WAIT_HEALTHY, "TIME", OPTION_ARG_OPTIONAL,                         \
-            "Wait up to TIME (default: 60s) until the instance is healthy and all DNS and nginx " \
-            "nodes "                                                                              \
-            "serve it. Otherwise, or if the change takes a site out of its traffic split, exit "  \
-            "with code 1; the change is not undone"                                               \
-    }
+#define HM_OPTION_WAIT_HEALTHY                                                             \
+    {"wait-healthy", HM_KEY_WAIT_HEALTHY, "TIME", OPTION_ARG_OPTIONAL,                     \
+     "Wait up to TIME (default: 60s) until the instance is healthy and all DNS and nginx " \
+     "nodes "                                                                              \
+     "serve it. Otherwise, or if the change takes a site out of its traffic split, exit "  \
+     "with code 1; the change is not undone"}
 
 /* For the `check` function of a command with the option: exits with a usage error if TIME is
  * invalid. */
