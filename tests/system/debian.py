@@ -41,14 +41,15 @@ def _connection():
 
 def _make(root, recipe):
     temporary = root.with_name(root.name + ".new")
-    shutil.rmtree(temporary, ignore_errors=True)
+    subprocess.run(["rm", "-rf", "--one-file-system", temporary], check=True)  # the remains of an interrupted run
     root.parent.mkdir(parents=True, exist_ok=True)
     options = root.with_name("apt.conf")
     options.write_text("\n".join(['Acquire::Languages "none";', *_connection(), ""]), encoding="utf-8")
     hooks = [f'chroot "$1" systemctl -q disable {" ".join(TIMERS)}',
              'chroot "$1" apt-get install -y --download-only -o APT::Install-Recommends=true '
              f'{" ".join(AT_HAND)}']
-    command = ["mmdebstrap", "--mode=root", "--variant=minbase", f"--include={','.join(INSTALLED)}",
+    # In a namespace of their own, the mounts of mmdebstrap end with the process. Otherwise they would survive SIGKILL.
+    command = ["unshare", "--mount", "mmdebstrap", "--mode=root", "--variant=minbase", f"--include={','.join(INSTALLED)}",
                f"--aptopt={options}", "--dpkgopt=force-unsafe-io", "--skip=cleanup/apt",
                *(f"--dpkgopt=path-exclude={pattern}" for pattern in UNPACKED_WITHOUT),
                *(f"--customize-hook={hook}" for hook in hooks),
