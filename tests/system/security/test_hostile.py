@@ -20,6 +20,8 @@ HELD_MAX = 12      # halves that are left open through a round
 GROWTH_MAX_KIB = 4 << 10
 # Freed memory goes back at once, so that growth is the node's own.
 system.ENVIRONMENT["ASAN_OPTIONS"] = "quarantine_size_mb=1:thread_local_quarantine_size_kb=16"
+# AddressSanitizer fills its fake stack gradually, which would count as growth.
+NO_FAKE_STACK = {"ASAN_OPTIONS": system.ENVIRONMENT["ASAN_OPTIONS"] + ":detect_stack_use_after_return=0"}
 
 
 class Proxy:
@@ -206,7 +208,7 @@ services: [{{name: web, port: {web}}}]
 dns:
   listen: ["127.0.0.1:{dns}"]
   zones: [{{name: demo.test, nameservers: {{ns1: 127.0.0.1}}}}]
-""").start()
+""").start(env=NO_FAKE_STACK)
         system.until("the node is healthy", node.is_healthy)
         frames, streams = eavesdrop(cluster, node, port, proxy)
         round_of_everything(draw, node, (port, dns), frames, streams)
