@@ -605,8 +605,9 @@ def test_a_client_generated_from_openapi_compiles():
         _, port = start_node(cluster)
         (cluster.dir / "api.json").write_text(json.dumps(Api(port).get("/openapi.json")))
         (cluster.dir / "client.ts").write_text(CLIENT)
-        for command in ("npm install --silent --no-audit --no-fund openapi-typescript@7.4.4 typescript@5.6.3",
+        # The generator installs the older TypeScript that it requires, so the latest compiler gets another name.
+        for command in ("npm install --silent --no-audit --no-fund openapi-typescript@7.13.0 compiler@npm:typescript@7.1.2",
                         "node_modules/.bin/openapi-typescript api.json -o api.ts",
-                        "node_modules/.bin/tsc --noEmit --strict client.ts"):
+                        "node_modules/compiler/bin/tsc --noEmit --strict client.ts"):
             done = subprocess.run(command.split(), cwd=cluster.dir, capture_output=True, text=True, check=False)
             assert done.returncode == 0, (command, done.stdout, done.stderr)

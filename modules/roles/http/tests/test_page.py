@@ -26,7 +26,7 @@ from speed_goals import report_speed
 
 pytestmark = pytest.mark.plain
 
-AXE = "axe-core@4.14.1"
+AXE = "axe-core@4.14.2"
 BYTES_MAX = 100_000
 READY = "loaded"
 
