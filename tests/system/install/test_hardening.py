@@ -6,11 +6,14 @@ import subprocess
 import pytest
 
 from paths import BUILD, INCLUDE_FLAGS
+from producers import read_producers
 
 pytestmark = pytest.mark.plain
 
 # A small module may have no function that needs a stack protector or a fortified call, so these files represent the rest.
 LARGE_FILES = {"hivemind", "hivemind-lite", "hivemind-static", "dns.so", "store.so", "ngx_hivemind.so"}
+# A machine without GCC 16 has no such library, or an older version. dpkg-shlibdeps checks the symbols of libgcc_s.
+COMPILER_LIBRARIES = {"libatomic", "libgomp", "libquadmath", "libssp", "libstdc++"}
 
 
 def output(*command):
@@ -22,9 +25,10 @@ def check_file(path, debug_file):
     assert re.search(r"Type: +DYN", headers), f"{path} is not position-independent"
     assert "GNU_RELRO" in headers and "BIND_NOW" in headers, f"{path} lacks full RELRO"
     assert re.search(r"GNU_STACK.* RW ", headers), f"{path} has an executable stack"
-    # gcc records its options for each source file.
-    for options in re.findall(r"GNU C11 .*", output("readelf", "--decompress", "--string-dump=.debug_str", debug_file)):
-        assert "-fstack-protector-strong" in options and "-fstack-clash-protection" in options, f"{path}: {options}"
+    assert "RPATH" not in headers and "RUNPATH" not in headers, f"{path} has a run path"
+    assert set(re.findall(r"NEEDED.*\[(\S+?)\.so", headers)).isdisjoint(COMPILER_LIBRARIES), f"{path} needs a library of the compiler"
+    for producer in read_producers(debug_file):
+        assert "-fstack-protector-strong" in producer and "-fstack-clash-protection" in producer, f"{path}: {producer}"
     assert ".debug_line" in output("readelf", "--sections", debug_file), f"{path} has no line numbers"
     if path.name in LARGE_FILES:
         symbols = output("nm", debug_file)
