@@ -6,6 +6,7 @@
 set -euo pipefail
 caller_directory=$PWD
 cd "$(dirname "$0")"
+. ./toolchain.sh
 . ngx_hivemind/nginx/installed_nginx.sh
 export NINJA_STATUS='  %p ' # the same format as show_progress
 
@@ -29,6 +30,7 @@ install  | [PREFIX]             | install under PREFIX (default /usr/local); $DE
 deb      | [--sign KEY]         | build packages for this Debian or Ubuntu release, and an apt repository, in build/deb
 tarball  |                      | build a tarball with a static binary for any Linux distribution, in build
 nginx    | [SRC]                | build and verify the modules for the installed nginx; SRC: its source tree, archive or URL
+gcc      |                      | install GCC 16 from conda-forge in /opt/gcc-16, as the default compiler; requires root and micromamba
 release  | TAG DIR              | attach the packages and the tarball below DIR, with checksums, to a GitHub release
 help     |                      | show this help
 '
@@ -36,7 +38,7 @@ help     |                      | show this help
 is_installed() { [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
 
 # Debian and Ubuntu packages, grouped by purpose.
-compiler='gcc libc6-dev meson ninja-build pkg-config'
+compiler='binutils libc6-dev meson ninja-build pkg-config'
 libraries='libuv1-dev libsodium-dev liburcu-dev libyaml-dev libjansson-dev libldns-dev libmicrohttpd-dev libnghttp2-dev libsqlite3-dev libssl-dev'
 running='curl iproute2 procps python3'
 if ! has_foreign_nginx; then running+=' nginx libnginx-mod-stream'; fi
@@ -44,11 +46,12 @@ if ! has_foreign_nginx; then running+=' nginx libnginx-mod-stream'; fi
 if can_use_nginx_dev; then running+=' libpcre2-dev zlib1g-dev'; fi
 nginx_building='dpkg-dev libpcre2-dev make zlib1g-dev' # for the nginx with sanitizers
 nginx_testing='make openssl pebble uacme'
-checking='python3 clang-format git'
-linting='clang-tidy git pyflakes3 shellcheck'
-fuzzing='clang libclang-rt-dev libcmocka-dev llvm' # llvm provides the symbolizer, which suppressions by function name need
+checking="python3 clang-format-$clang_version_min git"
+linting="clang-tidy-$clang_version_min git pyflakes3 shellcheck"
+# llvm provides the symbolizer, which suppressions by function name need.
+fuzzing="clang-$clang_version_min libclang-rt-$clang_version_min-dev libcmocka-dev llvm-$clang_version_min"
 quick_testing='bind9-dnsutils libcmocka-dev python3-pytest'
-testing='bind9-dnsutils chromium libcmocka-dev g++ man-db openssl pebble python3-grpcio python3-hypothesis python3-pytest uacme zsh'
+testing='bind9-dnsutils chromium libcmocka-dev man-db openssl pebble python3-grpcio python3-hypothesis python3-pytest uacme zsh'
 dns_peers='caddy dnstap-ldns fstrm-bin haproxy unbound dnsmasq-base nsd knot bind9 pdns-server pdns-backend-sqlite3 bind9-utils knot-dnssecutils knot-dnsutils ldnsutils'
 machines='mmdebstrap nftables'
 # The portal of LemonLDAP::NG does not start without the two Perl libraries, which its package does not require.
@@ -60,7 +63,7 @@ if can_use_nginx_dev; then packaging+=' nginx-dev'; fi
 
 # For other distributions: Debian package | the program or pkg-config module that it provides | the package for dnf
 equivalents='
-gcc               | gcc                  | gcc
+binutils          | ar                   | binutils
 meson             | meson                | meson
 ninja-build       | ninja                | ninja-build
 pkg-config        | pkg-config           | pkgconf-pkg-config
@@ -85,7 +88,7 @@ procps            | ps                   | procps-ng
 python3           | python3              | python3
 python3-pytest    | pytest               | python3-pytest
 bind9-dnsutils    | dig                  | bind-utils
-clang-format      | clang-format         | clang-tools-extra
+clang-format-22   | clang-format         | clang-tools-extra
 git               | git                  | git
 make              | make                 | make
 openssl           | openssl              | openssl
@@ -279,12 +282,19 @@ packages_of() { sed -n 's/^# packages: //p' "$@"; }
 bench_scripts() { ls tests/bench/*.sh modules/*/*/tests/bench/*.sh 2>/dev/null || true; }
 fuzzer_corpora() { ls tests/fuzz/*.tar modules/*/*/tests/*.tar 2>/dev/null || true; }
 
-# configure DIR [MESON-ARGUMENT..]: runs `meson setup`, unless neither the arguments nor the installed
+# configure DIR [MESON-ARGUMENT..]: runs `meson setup`, unless neither the compiler, the arguments nor the installed
 # packages have changed since the last time. (Meson does not notice by itself when an optional library
 # has been installed.)
 configure() {
-    local dir=$1 stamp
+    local dir=$1 stamp identity
     shift
+    # Meson keeps the compiler and the language standard that it has found first, and ninja keeps that compiler's objects.
+    identity="$CC $($CC --version | sed -n 1p)"
+    if [ "$(cat "$dir/.compiler" 2>/dev/null)" != "$identity" ]; then
+        rm -rf "$dir"/{build.ninja,.ninja_log,meson-private}
+        mkdir -p "$dir"
+        echo "$identity" >"$dir/.compiler"
+    fi
     stamp="$* $(dpkg-query -W -f '${Package} ${db:Status-Status}\n' $libraries \
         $testing $(packages_of $(bench_scripts)) 2>/dev/null | grep ' installed' || true)"
     if [ -e "$dir/build.ninja" ] && [ "$(cat "$dir/.configured" 2>/dev/null)" = "$stamp" ]; then
@@ -293,8 +303,7 @@ configure() {
     local again=
     if [ -e "$dir/build.ninja" ]; then again=--reconfigure; fi
     echo "configuring $dir"
-    mkdir -p "$dir"
-    if ! meson setup $again "$dir" "$@" >"$dir/configure.log" 2>&1 </dev/null; then
+    if ! CC=$CC meson setup $again "$dir" "$@" >"$dir/configure.log" 2>&1 </dev/null; then
         # The last line of meson's output names its full log.
         grep -E -A 20 '^(\S+ )?ERROR: ' "$dir/configure.log" | sed -E 's/^(\S+ )?ERROR: (Problem encountered: )?/build.sh: /; /^$/d' >&2 ||
             tail -20 "$dir/configure.log" >&2
@@ -326,7 +335,7 @@ use_nginx_source() {
 # configure_with_nginx DIR [MESON-ARGUMENT..]: configures a build that includes the nginx modules, if that is possible.
 configure_with_nginx() {
     choose_nginx_source
-    CC=${CC:-gcc} configure "$@" -Dnginx_src="$nginx_source" -Dnginx_options="$(nginx_options)"
+    configure "$@" -Dnginx_src="$nginx_source" -Dnginx_options="$(nginx_options)"
 }
 
 # configure_plain [tests]: configures build/ for installation below $prefix. Every option that meson would otherwise
@@ -335,11 +344,11 @@ configure_with_nginx() {
 configure_plain() {
     local tests=false multiarch
     if [ -n "${1:-}" ] || grep -qs '^build tests/' build/build.ninja; then tests=true; fi
-    multiarch=$(${CC:-gcc} -print-multiarch 2>/dev/null || true) # empty on systems that are not based on Debian
+    multiarch=$($CC -print-multiarch 2>/dev/null || true) # empty on systems that are not based on Debian
     choose_nginx_source
     # The tests must not find modules that were built for an earlier nginx.
     if [ "$nginx_source" = none ]; then rm -f build/ngx_hivemind/ngx_*.so; fi
-    CC=${CC:-gcc} configure build -Dtests=$tests -Dnginx_src="$nginx_source" -Dnginx_options="$(nginx_options)" \
+    configure build -Dtests=$tests -Dnginx_src="$nginx_source" -Dnginx_options="$(nginx_options)" \
         "${compiler_flags[@]}" -Dwerror="$werror" -Dprefix="$prefix" ${multiarch:+-Dlibdir=lib/$multiarch}
 }
 
@@ -355,7 +364,7 @@ configure_sanitized() {
         rm -f build-san/ngx_hivemind/ngx_*.so build-san/tests/system/nginx/nginx
     fi
     rm -rf build-san/nginx # links of an earlier version, through which `hivemind dev` would find the instrumented module
-    CC=gcc configure build-san -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1 -Dwerror=false \
+    configure build-san -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1 -Dwerror=false \
         -Dnginx_src="${tree:-none}" -Dnginx_options="$(nginx_options) $(nginx_path_options)" "$@"
 }
 
@@ -379,7 +388,7 @@ compile() {
 #   full   both quick and tests
 #   nginx  the product and the programs of the nginx tests
 #   debug  the product and the programs of the quick tests, without optimization and with full debug information
-#   lto    the product with the flags of Ubuntu and Fedora: link-time optimization and _FORTIFY_SOURCE=3
+#   lto    the product with link-time optimization, as Ubuntu and Fedora build their packages
 #   san    the product and the other tests, built by gcc with ASan and UBSan. Warnings in the product are not errors
 #          here, because gcc reports false positives for instrumented code.
 #   san-nginx  the part of san that the nginx tests need: nginx itself and the modules
@@ -389,6 +398,7 @@ do_build() {
     local kind=${1:-plain} dir=build-${1:-plain} target=all
     # Sanitizers need only line numbers. Full debug information would take a sixth of the compile time.
     local strict='-Dc_args=-fno-sanitize-recover=all -g1'
+    if [[ $kind = *san* ]]; then require_compiler gcc; fi
     case "$kind" in
     plain)
         dir=build target=product
@@ -420,7 +430,7 @@ do_build() {
     lto)
         target=product
         need $compiler $libraries
-        configure_with_nginx $dir -Dtests=false -Ddebug=false -Dc_args='-flto=auto -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3' -Dc_link_args=-flto=auto
+        configure_with_nginx $dir -Dtests=false -Ddebug=false -Dc_args=-flto=auto -Dc_link_args=-flto=auto
         ;;
     san)
         need $compiler $libraries $testing $nginx_building
@@ -434,11 +444,11 @@ do_build() {
     tsan)
         target=demo
         need $compiler $libraries $quick_testing
-        CC=gcc configure $dir -Db_sanitize=thread -Db_lundef=false -Doptimization=0 -Dnginx_src=none -Dc_args=-g1
+        configure $dir -Db_sanitize=thread -Db_lundef=false -Doptimization=0 -Dnginx_src=none -Dc_args=-g1
         ;;
     fuzz)
         need $compiler $libraries $fuzzing
-        CC=clang configure $dir -Db_sanitize=address,undefined -Db_lundef=false -Doptimization="${HIVEMIND_FUZZ_OPTIMIZATION:-1}" \
+        CC=clang-$clang_version_min configure $dir -Db_sanitize=address,undefined -Db_lundef=false -Doptimization="${HIVEMIND_FUZZ_OPTIMIZATION:-1}" \
             -Dfuzz=true -Dwerror="$werror" "$strict"
         ;;
     *) usage_error "build: no kind \"$kind\": plain, quick, tests, full, nginx, debug, lto, san (gcc, sanitizers), san-nginx, tsan, fuzz (clang, fuzzers)" ;;
@@ -467,9 +477,10 @@ select_nginx() {
     fi
 }
 
-# link_programs DIR PACKAGE..: fills DIR with links to nginx and to the programs of these packages.
+# link_programs DIR PACKAGE..: fills DIR with links to the compiler, to nginx and to the programs of these packages.
 link_programs() {
     tests/programs.py "$@" $(nginx_source_packages)
+    link_compilers "$1"
     if has_foreign_nginx; then ln -sf "$HIVEMIND_NGINX" "$1/nginx"; fi
 }
 
@@ -479,13 +490,15 @@ run_tests() {
     local packages=$quick
     local integration="$fuzzing $testing $nginx_building $dns_peers $machines $monitoring $website $packaging"
     local programs=$PWD/build/programs npm=
+    if [[ $1 != quick && $1 != nginx ]]; then require_compiler gcc; fi
     case "$1" in
     nginx) packages+=" $nginx_testing" ;;
     integration | ci) packages+=" $integration" ;;
     full | soak)
         packages+=" $integration $applications $linting lintian valgrind"
         if [ "$(uname -m)" != aarch64 ]; then packages+=" $(packages_of tests/arm64.sh)"; fi
-        npm=$(command -v npm) || packages+=' npm' # npm may be installed without Debian's package
+        require_node
+        npm=$(command -v npm)
         ;;
     esac
     need $packages
@@ -530,12 +543,13 @@ do_soak() {
 
 do_coverage() {
     local dir=build-coverage
+    require_compiler gcc
     need $compiler $libraries $running $testing $dns_peers $monitoring gcovr
     mkdir -p $dir
-    gcc -c -fPIC tests/coverage_dump.c -o $dir/coverage_dump.o
+    $CC -c -fPIC tests/coverage_dump.c -o $dir/coverage_dump.o
     choose_nginx_source
     # Threads share the counters. No library is unloaded, because each has a signal handler from coverage_dump.c.
-    CC=gcc configure $dir -Dtests=true -Doptimization=0 -Ddebug=false -Dnginx_src="$nginx_source" -Dnginx_options="$(nginx_options)" \
+    configure $dir -Dtests=true -Doptimization=0 -Ddebug=false -Dnginx_src="$nginx_source" -Dnginx_options="$(nginx_options)" \
         -Dc_args='--coverage -fprofile-update=atomic -fprofile-abs-path' \
         -Dc_link_args="$PWD/$dir/coverage_dump.o --coverage -Wl,-z,nodelete"
     compile $dir all plain_tests
@@ -737,7 +751,7 @@ do_nginx() {
     fi
     choose_nginx_source
     version=$(source_version "$nginx_source")
-    CC=${CC:-gcc} configure build-nginx -Dtests=false -Dnginx_src="$nginx_source" -Dnginx_options="$(nginx_options)" "${compiler_flags[@]}"
+    configure build-nginx -Dtests=false -Dnginx_src="$nginx_source" -Dnginx_options="$(nginx_options)" "${compiler_flags[@]}"
     compile build-nginx ngx_hivemind/ngx_hivemind.so ngx_hivemind/ngx_stream_hivemind.so
     if [ "$version" != "$(installed_nginx_version)" ]; then
         echo "built build-nginx/nginx/ngx_hivemind.so, and ngx_stream_hivemind.so for TCP and UDP"
@@ -754,6 +768,14 @@ do_nginx() {
     echo "built the module for nginx $version, and verified it with nginx -t; to install it, run as root:"
     echo "  install -D -m 644 -t$(printf ' %q' "$(nginx_module_directory)" "${modules[@]}")"
     echo "then run \`hivemind init\` or \`hivemind join\`; to replace a module that nginx has loaded, see docs/how-to/upgrade-nginx.md"
+}
+
+do_gcc() {
+    [ "$(id -u)" = 0 ] || fail "cannot install GCC: run this command as root"
+    command -v micromamba >/dev/null || fail "cannot install GCC: micromamba is missing; install micromamba, and repeat this command"
+    need libc6-dev
+    install_gcc "/opt/gcc-$gcc_version_min"
+    echo "installed $(/usr/local/bin/gcc --version | sed -n 1p) as /usr/local/bin/gcc"
 }
 
 # do_release TAG DIR: DIR has a folder for each build, such as debian-12, with its packages or its tarball. The packages
@@ -785,7 +807,15 @@ help | -h | --help) help ;;
 *)
     # No pipe here: grep -q ends at the first match, and with pipefail the writer's SIGPIPE is a failure.
     grep -q "^$verb  *|" <<<"$verbs" || usage_error "no verb \"$verb\""
-    if [[ ${1:-} = -h || ${1:-} = --help ]]; then help; else "do_$verb" "$@"; fi
+    if [[ ${1:-} = -h || ${1:-} = --help ]]; then
+        help
+        exit
+    fi
+    case "$verb" in
+    gcc | release | tidy) ;; # these verbs compile nothing
+    *) require_compiler ;;
+    esac
+    "do_$verb" "$@"
     if [ -n "${next:-}" ]; then echo "$next"; fi
     ;;
 esac

@@ -3,13 +3,13 @@
 # default is the suite `unit`. The arm64 libraries come from this machine's apt sources. They are only unpacked below
 # build-arm64, so the script needs no privileges and does not change the installed packages.
 #
-# packages: gcc-aarch64-linux-gnu qemu-user
+# packages: binutils-aarch64-linux-gnu clang-22 qemu-user
 set -euo pipefail
 cd "$(dirname "$0")/.."
 build=$PWD/build-arm64
 sysroot=$build/sysroot
 apt_state=$build/apt
-libraries="libc6-dev libcmocka-dev $(sed -n "s/^libraries='\(.*\)'$/\1/p" build.sh)"
+libraries="libc6-dev ^libgcc-[0-9]+-dev\$ libcmocka-dev $(sed -n "s/^libraries='\(.*\)'$/\1/p" build.sh)"
 
 # Downloads the libraries and their dependencies. The private state makes apt see an arm64 machine without packages.
 download_libraries() {

@@ -66,7 +66,7 @@ def main():
         pathlib.Path(database, "compile_commands.json").write_text(json.dumps(list(entries.values())), encoding="utf-8")
         commands = [[*linter, *files] for linter, files in scripts.items()]
         # Compiler warnings are left to the builds.
-        commands += [["clang-tidy", "--quiet", "-p", database, "--extra-arg=-w", path] for path in sources]
+        commands += [["clang-tidy-22", "--quiet", "-p", database, "--extra-arg=-w", path] for path in sources]
         is_clean = all(list(pool.map(run_linter, commands)))
     print(f"lint: {'passed' if is_clean else 'failed'}, {len(sources)} C files and {sum(map(len, scripts.values()))} scripts")
     return 0 if is_clean else 1

@@ -25,6 +25,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
+      - uses: ./.github/actions/toolchain
       - uses: actions/cache/restore@v4
         with:
           key: soak-${{ github.run_id }}-${{ github.run_attempt }}

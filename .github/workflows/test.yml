@@ -1,4 +1,4 @@
-# build.sh installs its own dependencies, so this workflow only calls build.sh.
+# build.sh installs its own dependencies, so this workflow only provides the toolchain and calls build.sh.
 name: test
 
 on:
@@ -25,6 +25,7 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
+      - uses: ./.github/actions/toolchain
       - run: ./build.sh demo --once
       - run: ./build.sh test
       - run: ./build.sh deb
@@ -51,6 +52,7 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
+      - uses: ./.github/actions/toolchain
       # The image sets NGINX_VERSION.
       - run: ./build.sh nginx "https://nginx.org/download/nginx-$NGINX_VERSION.tar.gz"
       - run: ./build.sh test --nginx
@@ -67,6 +69,7 @@ jobs:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
+      - uses: ./.github/actions/toolchain
       - run: ./build.sh test --integration
 
   release:

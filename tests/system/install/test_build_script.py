@@ -20,7 +20,7 @@ class Tree:
 
     def __init__(self, directory):
         self.dir = directory
-        for path in "build.sh", "meson.build", "ngx_hivemind/nginx/installed_nginx.sh":
+        for path in "build.sh", "toolchain.sh", "meson.build", "ngx_hivemind/nginx/installed_nginx.sh":
             (directory / path).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / path, directory / path)
         self.add_program("dpkg-query", "exit 127")
@@ -62,6 +62,37 @@ def test_missing_libraries_are_named_with_an_install_command(tree):
     assert "are missing: libuv ldns\n" in tree.run(code=2)
     tree.add_program("dnf", "exit 1")
     assert "\n  dnf install libuv-devel ldns-devel\n" in tree.run(code=2)
+
+
+@pytest.mark.parametrize("verb", ["build", "demo", "test", "deb", "nginx"])
+def test_an_old_compiler_is_refused_before_anything_is_installed(tree, verb):
+    tree.add_program("id", "echo 0")
+    tree.add_program("dpkg-query", 'case "$*" in *" dpkg") printf installed ;; *) exit 1 ;; esac')
+    tree.add_program("apt-get", "touch installed; exit 1")
+    tree.add_program("gcc", "echo GCC 15")
+    tree.add_program("clang", "echo clang 21")
+    for compiler, problem in ("gcc", "is GCC 15"), ("clang", "is clang 21"), ("no-compiler", "is missing"):
+        output = tree.run(verb, code=2, CC=compiler)
+        assert f'requires GCC 16 or clang 22, but the command "{compiler}" {problem}.' in output and "./build.sh gcc" in output
+    assert not (tree.dir / "installed").exists()
+
+
+def test_another_compiler_discards_the_configuration_and_the_objects(tree):
+    tree.add_program("pkg-config", "exit 0")
+    tree.add_program("meson", 'echo "$CC $2" >>setups; touch build/build.ninja build/.ninja_log')
+    tree.add_program("ninja", "exit 0")
+    tree.add_program("gcc-17", "echo GCC 17")
+    tree.add_nginx("1.99.0")
+    for compiler in "gcc", "gcc", "gcc-17":
+        tree.run(code=0, CC=compiler)
+    assert (tree.dir / "setups").read_text() == "gcc build\ngcc-17 build\n"
+
+
+def test_the_full_tier_refuses_an_old_node_js(tree):
+    tree.add_program("node", "echo v24.1.0")
+    tree.add_program("npm", "exit 0")
+    tree.write("tests/arm64.sh", "")
+    assert "requires Node.js 26 and npm, but found v24.1.0" in tree.run("test", "--full", code=2)
 
 
 def test_nginx_module_build_checks_the_nginx_version(tree):

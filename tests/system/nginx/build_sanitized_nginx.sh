@@ -7,6 +7,7 @@ options=$(realpath "$1")
 out=$(realpath "$3")
 cd "$2/tree"
 
+compiler=${CC:-gcc}
 sanitize=-fsanitize=address,undefined
 # nginx's own code reads unaligned words, passes NULL to memcpy() for an empty string, and shifts into the sign bit. When it
 # moves an incomplete header to a larger buffer, it also adjusts pointers that are still NULL. Hivemind's modules have no exception.
@@ -16,10 +17,10 @@ exceptions=-fno-sanitize=alignment,nonnull-attribute,shift-base,pointer-overflow
 # Optimization would cost more time in the build than it saves in the tests.
 flags="-O0 -g1 $sanitize $exceptions -DNGX_DEBUG_PALLOC=1"
 
-run_make() { make --silent -j"$(nproc)" -f ../made/Makefile CC=gcc CFLAGS="$flags" "$@"; }
+run_make() { make --silent -j"$(nproc)" -f ../made/Makefile CC="$compiler" CFLAGS="$flags" "$@"; }
 
-gcc -c -D_GNU_SOURCE -o ../made/sanitizer_options.o "$options"
-run_make LINK="gcc $sanitize" modules
-run_make LINK="gcc $sanitize ../made/sanitizer_options.o" binary
+$compiler -c -D_GNU_SOURCE -o ../made/sanitizer_options.o "$options"
+run_make LINK="$compiler $sanitize" modules
+run_make LINK="$compiler $sanitize ../made/sanitizer_options.o" binary
 # install replaces a file without writing to it, so an nginx that still runs is no obstacle.
 find ../made -maxdepth 1 \( -name nginx -o -name '*.so' \) -exec install -t "$out" {} +

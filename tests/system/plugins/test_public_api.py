@@ -45,14 +45,14 @@ def test_plugins_use_only_the_public_api():
     assert not violations, "\n" + "\n".join(violations)
 
 
-# Needs g++, which the quick tier does not install.
 @pytest.mark.plain
-def test_headers_compile_as_cpp():
+@pytest.mark.parametrize("command", ["cc -std=c11 -x c", "cc -std=gnu11 -x c", "c++ -std=gnu++11 -x c++", "c++ -x c++"])
+def test_headers_compile_as_c11_and_cpp(command):
     with tempfile.TemporaryDirectory() as directory:
         stage = pathlib.Path(directory)
         install_headers(stage)
         includes = "".join(f"#include <hivemind/{header.name}>\n" for header in sorted(stage.glob("include/hivemind/*.h")))
-        subprocess.run(["g++", "-Iinclude", "-fsyntax-only", "-x", "c++", "-"], input=includes, cwd=stage, text=True, check=True)
+        subprocess.run([*command.split(), "-Iinclude", "-fsyntax-only", "-"], input=includes, cwd=stage, text=True, check=True)
 
 
 @pytest.mark.quick
