@@ -52,7 +52,7 @@ def test_headers_compile_as_c11_and_cpp(command):
         stage = pathlib.Path(directory)
         install_headers(stage)
         includes = "".join(f"#include <hivemind/{header.name}>\n" for header in sorted(stage.glob("include/hivemind/*.h")))
-        subprocess.run([*command.split(), "-Iinclude", "-fsyntax-only", "-"], input=includes, cwd=stage, text=True, check=True)
+        subprocess.run([*command.split(), "-D_GNU_SOURCE", "-Iinclude", "-fsyntax-only", "-"], input=includes, cwd=stage, text=True, check=True)
 
 
 @pytest.mark.quick
