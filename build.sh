@@ -23,7 +23,7 @@ compare  | [SITUATION..]        | compare the behavior in ordinary situations wi
 fuzz     | [NAME] [SECONDS]     | run one fuzzer, or all, for SECONDS (60) each
 bench    | [NAME] [OPTION..]    | run a benchmark, or list them; --runs N prints medians and ranges; --json FILE saves the figures
 tidy     |                      | check formatting and coding rules
-lint     | [FILE..]             | run clang-tidy, shellcheck and pyflakes, on the tree or on some files
+lint     | [--new or FILE..]    | run clang-tidy, shellcheck, pyflakes, mypy and ESLint, on the tree, on its new files as CI does, or on some files
 docs     |                      | build the manual as a searchable website in build/site
 references |                    | update the generated references in docs/reference
 install  | [PREFIX]             | install under PREFIX (default /usr/local); $DESTDIR is prepended
@@ -47,7 +47,7 @@ if can_use_nginx_dev; then running+=' libpcre2-dev zlib1g-dev'; fi
 nginx_building='dpkg-dev libpcre2-dev make zlib1g-dev' # for the nginx with sanitizers
 nginx_testing='make openssl pebble uacme'
 checking="python3 clang-format-$clang_version_min git"
-linting="clang-tidy-$clang_version_min git pyflakes3 shellcheck"
+linting="clang-tidy-$clang_version_min git mypy pyflakes3 shellcheck"
 # llvm provides the symbolizer, which suppressions by function name need.
 fuzzing="clang-$clang_version_min libclang-rt-$clang_version_min-dev libcmocka-dev llvm-$clang_version_min"
 quick_testing='bind9-dnsutils libcmocka-dev python3-pytest'
@@ -275,6 +275,16 @@ login_service_for_tests() {
     need $(unpacked_dependencies $dir | grep -e '-perl$' | grep -v lemonldap)
 }
 
+# install_eslint: installs the versions that tests/lint/package-lock.json names in build/eslint.
+install_eslint() {
+    local dir=build/eslint
+    mkdir -p $dir
+    cp tests/lint/{eslint.config.js,package.json,package-lock.json} $dir
+    if cmp -s $dir/package-lock.json $dir/.installed; then return 0; fi
+    npm ci --prefix $dir --loglevel=error --no-audit --no-fund --ignore-scripts >/dev/null || fail "cannot install ESLint; see the messages of npm above"
+    cp $dir/package-lock.json $dir/.installed
+}
+
 # packages_of SCRIPT..: prints the packages that the scripts name in lines `# packages: ..`.
 packages_of() { sed -n 's/^# packages: //p' "$@"; }
 
@@ -488,21 +498,24 @@ link_programs() {
 run_tests() {
     local quick="$compiler $libraries $running $checking $quick_testing"
     local packages=$quick
-    local integration="$fuzzing $testing $nginx_building $dns_peers $machines $monitoring $website $packaging"
-    local programs=$PWD/build/programs npm=
-    if [[ $1 != quick && $1 != nginx ]]; then require_compiler gcc; fi
+    local integration="$fuzzing $linting $testing $nginx_building $dns_peers $machines $monitoring $website $packaging"
+    local programs=$PWD/build/programs has_integration=
+    if [[ $1 != quick && $1 != nginx ]]; then
+        has_integration=1
+        require_compiler gcc
+        require_node
+    fi
     case "$1" in
     nginx) packages+=" $nginx_testing" ;;
     integration | ci) packages+=" $integration" ;;
     full | soak)
-        packages+=" $integration $applications $linting lintian valgrind"
+        packages+=" $integration $applications lintian valgrind"
         if [ "$(uname -m)" != aarch64 ]; then packages+=" $(packages_of tests/arm64.sh)"; fi
-        require_node
-        npm=$(command -v npm)
         ;;
     esac
     need $packages
-    if [[ $1 != quick && $1 != nginx ]]; then
+    if [ -n "$has_integration" ]; then
+        install_eslint
         resolver_for_tests
         find_sanitized_nginx_source >/dev/null # here, because the tests do not see the programs that apt needs
     fi
@@ -516,7 +529,7 @@ run_tests() {
         fi
         link_programs "$programs" $packages
         if [ "$1" = ci ]; then link_programs "$programs-quick" $quick; fi
-        if [ -n "$npm" ]; then ln -sf "$npm" "$(command -v node)" "$programs"; fi
+        if [ -n "$has_integration" ]; then ln -sf "$(command -v npm)" "$(command -v node)" "$programs"; fi
         export PATH=$programs
     fi
     exec python3 -B tests/runner/main.py "$@"
@@ -623,11 +636,14 @@ do_tidy() {
 }
 
 do_lint() {
-    need $linting
-    do_build plain # clang-tidy needs the generated headers
+    require_node
+    need $compiler $libraries $linting $quick_testing
+    install_eslint
+    configure_plain tests # clang-tidy needs the options of the tests
+    compile build product # and the generated headers
     local root=$PWD
     cd "$caller_directory"
-    exec python3 -B "$root/tests/lint.py" "$@"
+    exec "$root/tests/python.sh" "$root/tests/lint/lint.py" "$@"
 }
 
 do_docs() {

@@ -65,10 +65,12 @@ jobs:
       options: --privileged # the system tests create network and mount namespaces
     timeout-minutes: 90
     steps:
-      # Without git, the checkout is only an archive.
+      # The linters find the new files in the history. Without git, the checkout is only an archive.
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
       - uses: ./.github/actions/toolchain
       - run: ./build.sh test --integration
 

@@ -163,7 +163,8 @@ def list_integration_checks(is_full=False):
     return [*list_builds("full" if is_full else "tests", lambda: list_tests(PLAIN, plain_markers, plain_suites),
                          lambda: [collect_sanitized_nginx_tests(nginx_markers)],
                          lambda: list_tests(SANITIZED, sanitized_markers, sanitized_suites)),
-            Check("tidy sees violations", ["tests/tidy_test.sh"])]
+            Check("tidy sees violations", ["tests/tidy_test.sh"]),
+            Check("lint", ["tests/python.sh", "tests/lint/lint.py", *([] if is_full else ["--new"])], after=PLAIN_BUILT)]
 
 
 def list_full_checks():
@@ -179,7 +180,6 @@ def list_full_checks():
         # The tests with the marker `privileged` have all capabilities of the caller, so they are repeated without.
         Check("nginx without CAP_SYS_ADMIN", ["tests/drop_capabilities.sh", *PYTEST, "-m", "privileged and not long"], Load.SYSTEM,
               environment={"HIVEMIND_BUILD": PLAIN}, after=BUILDS, may_retry=True),
-        Check("lint", [sys.executable, "-B", "tests/lint.py"], after=BUILDS),
         prepare("build with LTO", "./build.sh build lto", after=BUILDS,
                 list_followers=lambda: [Check("demo with LTO", ["tests/lto.sh"], Load.SYSTEM, may_retry=True)]),
         # A data race is found by chance, so this check is never retried.

@@ -1,0 +1,106 @@
+"""lint.py [--new | FILE..]: runs the linters, and exits with 1 if a linter reports anything. The default is every file that git
+does not ignore, and --new omits the older files (older_files.py). `./build.sh lint` prepares build/ and calls this script.
+
+A new file gets clang-tidy, shellcheck, ESLint or pyflakes, and a new Python file other than a test also gets mypy. Of the
+older files, only the product's C files, the shell scripts and the Python files are checked, and mypy checks none."""
+
+import concurrent.futures
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+
+from older_files import LAST_UNCHECKED_COMMIT, list_older_files
+
+HERE = pathlib.Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
+BUILD = ROOT / "build"
+EXIT_SKIPPED = 77
+
+Command = tuple[str, ...]
+CLANG_TIDY = ("clang-tidy-22", "--quiet", "--extra-arg=-w")  # compiler warnings are left to the builds
+ESLINT = (str(BUILD / "eslint/node_modules/.bin/eslint"), "--max-warnings=0", "--config", str(BUILD / "eslint/eslint.config.js"))
+MYPY = ("mypy", "--config-file", str(HERE / "mypy.ini"), "--cache-dir", str(BUILD / "mypy"))
+PYFLAKES = ("pyflakes3",)
+SHELLCHECK = ("shellcheck", "--severity=warning")
+
+
+def list_tree() -> list[pathlib.Path]:
+    names = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=ROOT, text=True)
+    return [ROOT / name for name in names.split("\0") if (ROOT / name).is_file()]
+
+
+def is_test_entry(entry: dict[str, str]) -> bool:
+    return "tests" in pathlib.Path(entry["output"]).parts
+
+
+def read_compile_commands() -> dict[pathlib.Path, dict[str, str]]:
+    """Returns one entry for each source file, because clang-tidy would check a file again for each further entry. clang-tidy
+    derives the options of any other file, such as a header or a fuzzer, from the entry with the most similar path."""
+    entries: dict[pathlib.Path, dict[str, str]] = {}
+    for entry in sorted(json.loads((BUILD / "compile_commands.json").read_text(encoding="utf-8")), key=is_test_entry):
+        entries.setdefault(pathlib.Path(entry["directory"], entry["file"]).resolve(), entry)
+    return entries
+
+
+def choose_linters(path: pathlib.Path, is_new: bool, is_product_source: bool) -> list[Command]:
+    if path.suffix in (".c", ".h"):
+        is_frozen_header = path.suffix == ".h" and path.is_relative_to(ROOT / "tests/abi")  # a copy of a public header
+        return [CLANG_TIDY] if is_product_source or (is_new and not is_frozen_header) else []
+    if path.suffix in (".js", ".mjs", ".cjs"):
+        return [ESLINT] if is_new else []
+    with path.open("rb") as file:
+        first_line = file.readline(200)
+    if path.suffix == ".py" or re.match(rb"#!.*python", first_line):
+        is_test = path.name.startswith("test_") or path.name == "conftest.py"
+        return [PYFLAKES, MYPY] if is_new and not is_test else [PYFLAKES]
+    if re.match(rb"#!.*\b(ba)?sh\b|# shellcheck", first_line):
+        return [SHELLCHECK]
+    if path.suffix == ".sh":  # embedded in a program or in another script
+        return [(*SHELLCHECK, "--shell=sh")]
+    return []
+
+
+def run_linter(command: Command) -> bool:
+    # mypy finds the support modules where tests/python.sh makes Python find them.
+    environment = {**os.environ, "MYPYPATH": os.environ["PYTHONPATH"], "PYTHONPATH": ""}
+    result = subprocess.run(command, cwd=ROOT, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    if result.returncode != 0:
+        print(result.stdout, flush=True)
+    return result.returncode == 0
+
+
+def choose_paths(arguments: list[str], older: set[pathlib.Path]) -> list[pathlib.Path]:
+    if arguments == ["--new"]:
+        return [path for path in list_tree() if path not in older]
+    for name in arguments:
+        if not os.path.isfile(name):
+            sys.exit(f"lint: {name} is not a file")
+    return [pathlib.Path(name).resolve() for name in arguments] or list_tree()
+
+
+def main() -> int:
+    try:
+        older = list_older_files(ROOT)
+    except subprocess.CalledProcessError:
+        print(f"skipped: cannot tell which files are new without the commit {LAST_UNCHECKED_COMMIT}; use a complete clone, or run `git fetch --unshallow`")
+        return EXIT_SKIPPED
+    entries = read_compile_commands()
+    files: dict[Command, list[str]] = {}
+    for path in choose_paths(sys.argv[1:], older):
+        for linter in choose_linters(path, path not in older, path in entries and not is_test_entry(entries[path])):
+            files.setdefault(linter, []).append(str(path))
+    with tempfile.TemporaryDirectory() as database, concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        pathlib.Path(database, "compile_commands.json").write_text(json.dumps(list(entries.values())), encoding="utf-8")
+        commands = [(*linter, *names) for linter, names in files.items() if linter != CLANG_TIDY]
+        commands += [(*CLANG_TIDY, "-p", database, name) for name in files.get(CLANG_TIDY, [])]
+        is_clean = all(list(pool.map(run_linter, commands)))
+    print(f"lint: {'passed' if is_clean else 'failed'}, {len({name for names in files.values() for name in names})} files")
+    return 0 if is_clean else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
