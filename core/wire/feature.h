@@ -16,16 +16,21 @@
 #define HM_FEATURE_1_3 10u
 #define HM_FEATURE_2_0 11u
 #define HM_FEATURE_2_1 12u
+#define HM_FEATURE_3_0 13u
 
 /* The highest level that this release supports. */
-#define HM_FEATURE_LEVEL HM_FEATURE_2_1
-/* The lowest level of a supported member. No cluster is bootstrapped below this level. A journal or
- * a backup of release 2.0 can still have the level of release 1.3. */
-#define HM_FEATURE_PEER_OLDEST HM_FEATURE_2_0
-/* The lowest format of a data directory; lower formats belong to releases 0.x. The data directories
- * of hosts still have this format. */
+#define HM_FEATURE_LEVEL HM_FEATURE_3_0
+/* The lowest level of a supported member. No cluster is bootstrapped below this level. The limit
+ * does not apply to stored data: a journal or a backup of release 2.0 has level 10 or 11, and the
+ * cluster rises from that level. */
+#define HM_FEATURE_PEER_OLDEST HM_FEATURE_2_1
+/* The lowest format of a data directory. Never raise it: every release writes this format in the
+ * data directories of hosts. */
 #define HM_FEATURE_OLDEST HM_FEATURE_1_0
+/* The lowest format of a data directory with a journal. Never raise it: the journals of release 2.0
+ * have this format, also while the level is held at 10. */
+#define HM_FEATURE_JOURNAL_OLDEST HM_FEATURE_2_0
 
 /* Returns the name of the release that introduced `level`, such as "1.3", as a static string. A
- * level below the first release gives "0.x", and a level above this release gives "after 2.1". */
+ * level below the first release gives "0.x", and a level above this release gives "after 3.0". */
 const char *hm_feature_release(uint32_t level);

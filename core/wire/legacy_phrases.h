@@ -1,6 +1,6 @@
-/* Phrases that are wire format: nodes or commands of release 2.0 send them without a code, or
- * search for them. They must not change while such a release is supported, and
- * tests/unit/wire/test_legacy_phrases.c pins them.
+/* Phrases that are wire format: nodes or commands of release 2.1 send them without a code, or
+ * search for them, and the stored record of a certificate order contains one. They must not change,
+ * and tests/unit/wire/test_legacy_phrases.c pins them.
  *
  * The producer of a text uses the macro. One decoder turns the phrase into a code where the text
  * arrives, and all other logic reads the code. A new decision needs a code, not a phrase. The store

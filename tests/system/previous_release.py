@@ -14,9 +14,9 @@ from cluster import BUILD
 from paths import ROOT
 from requirements import require, skip
 
-VERSION = "2.0.0"
-COMMIT = "e943c0192c609e8571af2373d0138c6feb185cb8"
-FEATURE_LEVEL = 11
+VERSION = "2.1.0"
+COMMIT = "c97259da34cfca70ebc6539eeddf593ee3b96265"
+FEATURE_LEVEL = 12
 
 
 def read_build_option(name):

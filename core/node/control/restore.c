@@ -418,7 +418,7 @@ static enum hm_status begin_restore(const struct restore_job *restoring, uint64_
                              .controls = (struct hm_address *)restoring->config->former_controls,
                              .controls_count = restoring->config->former_control_count});
     /* The node raises the format when it applies the log. */
-    hm_format_file_put(HM_FEATURE_2_0, &format);
+    hm_format_file_put(HM_FEATURE_JOURNAL_OLDEST, &format);
     enum hm_status status = write_file(restoring, HM_NODE_FORMAT_FILE, &format);
     if (status == HM_OK) {
         status = write_file(restoring, HM_RESTORE_BEGUN, &bytes);

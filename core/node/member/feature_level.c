@@ -22,8 +22,8 @@ void hm_feature_level_warn_if_unsupported(struct hm_node *node)
     }
     hm_io_queue_log(node, HM_LOG_WARN, "feature level too low",
                     "level=%u required=%u consequence=\"the cluster admits nodes of release %s, "
-                    "which this release does not support\" hint=\"upgrade those nodes to release "
-                    "2.0.0, and run `hivemind upgrade finalize`\"",
+                    "which this release does not support\" hint=\"upgrade those nodes, and run "
+                    "`hivemind upgrade finalize`\"",
                     level, HM_FEATURE_PEER_OLDEST, hm_feature_release(level));
 }
 

@@ -6,8 +6,9 @@
 /* Returns the cluster's committed feature level, or 0 if it is not known yet. The level never
  * decreases while the node is a member. */
 uint32_t hm_feature_level(const struct hm_node *node);
-/* Logs a warning if a control node's committed level still admits release 1.3. Call this only after
- * the node has caught up, because the journal of a finalized cluster can begin at that level. */
+/* Logs a warning if a control node's committed level is below HM_FEATURE_PEER_OLDEST. The backups
+ * and journals that release 2.0 wrote have such a level, 10 or 11. Call this only after the node
+ * has caught up, because the journal of a finalized cluster can begin at that level. */
 void hm_feature_level_warn_if_unsupported(struct hm_node *node);
 /* Call this when a member has joined, changed or been removed. The last member with an older
  * release may be gone, which raises the level. The node then queries the level soon. */

@@ -15,13 +15,6 @@ struct hm_data_format {
 
 const struct hm_subsystem hm_subsystem_data_format = {.size = sizeof(struct hm_data_format)};
 
-/* Returns the lowest format of a directory with a journal. Neither release 1.3 nor release 2.0 may
- * replay the journal of the other release, even while the feature level is held. */
-static uint32_t journal_format(const struct hm_node *node)
-{
-    return node->config.feature >= HM_FEATURE_2_0 ? HM_FEATURE_2_0 : HM_FEATURE_OLDEST;
-}
-
 static enum hm_status check_text(struct hm_node *node, struct hm_bytes content,
                                  struct hm_buf *error)
 {
@@ -40,7 +33,9 @@ static enum hm_status check_text(struct hm_node *node, struct hm_bytes content,
                       file.release, file.format, node->config.feature, file.release);
         return HM_WRONG_FEATURE;
     }
-    if (node->data_format->had_journal && file.format < journal_format(node)) {
+    /* A journal of release 1.3 stays refused, because this state machine would derive different
+     * events from its entries. */
+    if (node->data_format->had_journal && file.format < HM_FEATURE_JOURNAL_OLDEST) {
         hm_buf_printf(
             error,
             "the data directory has the Raft log of hivemind %s, which this release "
@@ -69,7 +64,7 @@ void hm_data_format_update(struct hm_node *node)
 {
     uint32_t level = node->control.state ? hm_state_feature(node->control.state) : 0;
     bool has_journal = node->is_control || node->data_format->had_journal;
-    uint32_t format = has_journal ? hm_max(level, journal_format(node)) : HM_FEATURE_OLDEST;
+    uint32_t format = has_journal ? hm_max(level, HM_FEATURE_JOURNAL_OLDEST) : HM_FEATURE_OLDEST;
     if (format <= node->data_format->number) {
         return;
     }

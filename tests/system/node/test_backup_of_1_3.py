@@ -39,13 +39,13 @@ def test_a_backup_of_2_0_at_level_10_is_restored_with_a_warning():
         assert node.logged(LEVEL_WARNING)
 
         # The host h1 does not run, so the leader removes that member.
-        until("the hold keeps the level of release 2.0", lambda: node.facts()["control.feature"] == "11", SETTLE_S)
+        until("the hold keeps the level of release 2.1", lambda: node.facts()["control.feature"] == "12", SETTLE_S)
         assert "upgrade finalize" in run_refused(node, "log delete", "Hivemind-Upgrade-Hold")
         unconfirmed = node.cli("upgrade finalize")
         assert unconfirmed.returncode == 1 and "cannot rejoin until you upgrade them: h1\n" in unconfirmed.stderr, unconfirmed
         assert "upgrade_hold" in node.facts()
         for _ in range(2):
-            assert node.json("upgrade finalize", "--yes") == {"feature_level": 12, "held": False}
+            assert node.json("upgrade finalize", "--yes") == {"feature_level": 13, "held": False}
         assert "upgrade_hold" not in node.facts()
         assert "already final" in run_ok(node, "upgrade hold")
         run_ok(node, "log delete", "hivemind-upgrade-hold")
