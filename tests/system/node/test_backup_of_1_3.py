@@ -92,7 +92,7 @@ def test_the_only_control_node_rejoins_only_with_force():
 
 @pytest.mark.full
 @pytest.mark.needs("root", "mounts")
-def test_the_package_refuses_to_upgrade_a_control_node_below_level_11():
+def test_the_package_refuses_to_upgrade_a_control_node_below_level_12():
     def run_preinst(node, level):
         """The installed program is a wrapper, which reports `level` instead of the committed level."""
         wrapper = cluster.dir / "hivemind"
@@ -109,9 +109,11 @@ def test_the_package_refuses_to_upgrade_a_control_node_below_level_11():
         host = cluster.add("h1", ports[1], "host", f"join: ['127.0.0.1:{ports[0]}']\n")
         for node in control, host:
             until(f"{node.name} is healthy", node.start().is_healthy)
-        refusal = run_preinst(control, 10)
-        assert refusal.returncode == 1 and "`hivemind upgrade finalize`" in refusal.stdout, refusal
-        for level in 0, 11, 12:
+        for level in 10, 11:
+            refusal = run_preinst(control, level)
+            assert refusal.returncode == 1 and "`hivemind upgrade finalize`" in refusal.stdout, refusal
+            assert "Upgrade all nodes to release 2.1" in refusal.stdout, refusal
+        for level in 0, 12, 13:
             assert run_preinst(control, level).returncode == 0, level
         assert run_preinst(host, 10).returncode == 0
         assert control.stop() == 0
