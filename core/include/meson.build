@@ -27,7 +27,6 @@ plugin_headers = files(
   'hivemind/pending_requests.h',
   'hivemind/prefix_set.h',
   'hivemind/records.h',
-  'hivemind/removed.h',
   'hivemind/sites.h',
   'hivemind/system.h',
   'hivemind/types.h',

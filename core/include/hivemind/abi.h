@@ -9,8 +9,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define HM_ABI        16u /* release 2.0 */
-#define HM_ABI_OLDEST 15u /* release 1.3 */
+#define HM_ABI        17u /* release 3.0 */
+#define HM_ABI_OLDEST 16u /* release 2.0 */
 
 /* Returns true if this release can load a module that was built for `abi`. */
 static inline bool hm_abi_is_supported(uint32_t abi)

@@ -8,7 +8,7 @@ import tempfile
 
 import pytest
 
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from paths import ROOT
 
 pytestmark = pytest.mark.plain
@@ -20,11 +20,11 @@ GROWS = {"hm_module", "hm_module_event", "hm_module_instance", "hm_module_host",
          "hm_module_io", "hm_conf_node", "hm_cli_reply", "hm_dns_exchange", "hm_dns_filter",
          "hm_dns_filter_environment"}
 GROWS |= {"hm_admin"}  # its last field is read only from modules of the current ABI
-REMOVED = dict(re.findall(r'^#define (\w+) +HM_REMOVED_NAME\("(.*)"\)', (ROOT / "core/include/hivemind/removed.h").read_text(), re.M))
 
 
 def list_kept_headers(directory):
-    return sorted(path for path in directory.glob("*.h") if path.name not in ("deprecated.h", "removed.h"))
+    """ABI 16 has the header removed.h, which only turned names into compile errors."""
+    return sorted(path for path in directory.glob("*.h") if path.name != "removed.h")
 
 
 def numbers():
@@ -109,12 +109,13 @@ def test_old_names_compile():
                        input="\n".join(lines), text=True, check=True)
 
 
-def test_a_removed_name_is_an_error_that_names_its_replacement():
-    deprecated = (ABI / "15/hivemind/deprecated.h").read_text()
-    assert set(REMOVED) == set(re.findall(r"^#define (HM_\w+)", deprecated, re.M) + re.findall(r"\b(h\w+)\(", deprecated))
-    for name, error in REMOVED.items():
-        done = subprocess.run(["cc", *NOW, "-E", "-x", "c", "-"], input=f"#include <hivemind/log.h>\n{name};\n", text=True, capture_output=True)
-        assert done.returncode != 0 and f"error: {error}" in done.stderr, done.stderr
+def test_a_module_of_abi_15_is_refused():
+    source = '#include <hivemind/module.h>\nconst struct hm_module hm_module = {.abi = 15 << 16 | sizeof hm_module, .name = "old"};'
+    with Cluster() as cluster:
+        subprocess.run(["cc", "-shared", "-fPIC", *NOW, "-x", "c", "-", "-o", cluster.dir / "old.so"], input=source, text=True, check=True)
+        node = cluster.add("a", free_ports(1)[0], "old")
+        done = hivemind("check-config", node.file, env={"HIVEMIND_MODULES": str(cluster.dir)})
+        assert done.returncode != 0 and "module old has ABI 15, but this version of Hivemind supports 16 to" in done.stderr, done
 
 
 def test_an_old_module_runs():

@@ -98,7 +98,7 @@ def test_errors_name_the_mistake_in_a_filter():
 
 
 def test_a_control_node_skips_a_module_with_an_undefined_symbol():
-    """The node does not have the module's role. A plugin for release 1.3 can call a function that was removed."""
+    """The node does not have the module's role."""
     source = """#include <hivemind/control.h>
 void hm_removed_function(void);
 static void report_status(struct hm_module_ctx *ctx) { hm_removed_function(); }

@@ -299,7 +299,7 @@ int hm_addr_compare_ip(const void *left, const void *right);
  * IPv6 address that embeds an IPv4 address (NAT64, 6to4) has the scope of the IPv4 address. */
 enum hm_reach { HM_REACH_NONE, HM_REACH_MACHINE, HM_REACH_LINK, HM_REACH_ROUTED };
 enum hm_reach hm_addr_reach(const struct hm_addr *addr);
-/* Returns the number of used bytes in addr->ip: 4 for IPv4, otherwise 16. */
+/* Returns the number of used bytes in addr->ip: 4 for IPv4, 16 for IPv6, otherwise 0. */
 size_t hm_addr_ip_bytes(const struct hm_addr *addr);
 
 #define HM_TIME_TEXT_BYTES 64

@@ -74,7 +74,7 @@ enum hm_change_kind {
     HM_CHANGE_HOST,        /* a host was added, removed or changed: `name` */
     HM_CHANGE_VHOST,       /* a virtual host: `key` */
     HM_CHANGE_RECORD,      /* a record of another scope: `scope`, `key` */
-    HM_CHANGE_MEMBERS,     /* nodes of a role were added, removed or moved: `name` */
+    HM_CHANGE_MEMBERS,     /* nodes of a role were added, removed, moved or marked: `name` */
     HM_CHANGE_ALL,         /* anything may have changed, as after an initial sync */
     HM_CHANGE_INVALIDATED, /* the state is no longer valid: this node is fenced, or lost its roles
                             */
@@ -328,10 +328,13 @@ struct hm_module_instance {
     const struct hm_addr *addr; /* address and port of the instance */
     uint32_t weight;
     bool served; /* not drained, and has passed its health check once, if any */
-    /* The health check passes, or there is none; use unhealthy instances only if no served
-     * instance is healthy. */
+    /* The health check, if any, passes, and `unresponsive` is false. Use unhealthy instances only
+     * if no served instance is healthy. */
     bool healthy;
-    bool suspect;       /* its host may have failed: use only as a last resort */
+    bool suspect; /* its host may have failed: use only as a last resort */
+    /* The instance would be healthy, but the leader has marked its host as unresponsive. Prefer it
+     * to the other unhealthy instances, because the host may only be paused. */
+    bool unresponsive;
     const char *reason; /* why the instance is not served, another remark, or "" */
     const struct hm_name *tags;
     uint32_t tag_count;
@@ -343,9 +346,9 @@ const struct hm_name *hm_module_next_service(const struct hm_module_ctx *ctx, si
 void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *service,
                          void (*visit)(void *context, const struct hm_module_instance *instance),
                          void *context);
-/* Returns true if `instance` receives traffic for `vhost`, a lower-case virtual host of its
- * service: the instance claims either that virtual host or none. `instance` must be the current
- * argument of `visit`. */
+/* Returns true if `instance` claims either `vhost`, a lower-case virtual host of its service, or no
+ * virtual host. Declared sites can exclude further instances from the traffic for `vhost`.
+ * `instance` must be the current argument of `visit`. */
 bool hm_module_serves_vhost(const struct hm_module_instance *instance, struct hm_bytes vhost);
 /* Looks up the service that owns a virtual host (lower case). Returns false if there is none. */
 bool hm_module_vhost(const struct hm_module_ctx *ctx, struct hm_bytes vhost,
@@ -417,8 +420,8 @@ bool hm_module_is_reachable(const struct hm_module_ctx *ctx, const struct hm_add
  * - dns.zones_named: a key "ZONE NODE" for each zone of each DNS server.
  * - dns.vhosts_allow: each value is a domain suffix. If the scope has records, a virtual host that
  *   matches no suffix is rejected.
- * - nginx.vhosts_closed: the stored IP allowlists of virtual hosts. The core maintains them; the
- *   role can only add a missing record. */
+ * - nginx.vhosts_closed: the IP allowlists that release 1.3 has stored. They are read-only, and the
+ *   first change of a site deletes them. */
 #define HM_ROLE_DNS    "dns" /* its nodes may also run commands: see hm_module_authorize_command */
 #define HM_SCOPE_ZONES "dns.zones"
 #define HM_SCOPE_ZONE_SERVERS     "dns.zones_named"

@@ -9,10 +9,10 @@
  *
  *     const struct hm_dns_filter hm_dns_filter = { .abi = HM_DNS_FILTER_ABI, .name = "...", ... };
  *
- * The configuration names its file and its settings:
+ * The file NAME.so is in a module directory. NAME is then a key, whose value has the `schema`:
  *
  *     filters:
- *       - plugin: {file: /opt/hm/blocklist.so, settings: {names: [ads.example]}}
+ *       - blocklist: {names: [ads.example]}
  *
  * The hooks `query`, `lookup`, `answer` and `sent` are called for every packet, by several threads
  * at once. They must not lock, allocate memory or wait. Types, classes and response codes are the
@@ -32,6 +32,7 @@ extern "C" {
 
 #define HM_DNS_REPLY_OPTIONS_MAX 128u
 #define HM_DNS_SECRET_BYTES      32u
+#define HM_DNS_TEXT_BYTES        1024u
 #define HM_DNS_WIRE_NAME_MAX     255u
 
 /* The action that a hook returns. */
@@ -40,7 +41,7 @@ enum hm_dns_filter_action {
     HM_DNS_REPLY, /* from `query`: answer with `rcode` and `record`, without a look-up; the `query`
                    * hooks of the following filters are not called */
     HM_DNS_TRUNCATE, /* from `answer`: send an empty, truncated answer, so that the client repeats
-                      * the query over TCP */
+                      * the query over TCP; do not return it if `tcp` is set */
     HM_DNS_DROP,     /* send no answer */
 };
 
@@ -77,8 +78,8 @@ struct hm_dns_exchange {
     /* The client is a secondary: the zone's setting `transfer` permits it to transfer the zone, and
      * it asks for the zone or its SOA record. */
     bool secondary;
-    /* query: a filter may write a replacement name here, in wire form and lower case. If that
-     * name exists, its records are returned under the name that the client queried. */
+    /* query: a filter may write a replacement name here, in wire form and lower case. If a zone
+     * has that name, its records are returned under the name that the client queried. */
     uint8_t rewritten_name[HM_DNS_WIRE_NAME_MAX];
 };
 
@@ -139,6 +140,18 @@ static inline bool hm_dns_add_record(struct hm_dns_lookup *lookup, enum hm_dns_s
 
 /* ---- filter definition ---- */
 
+/* Functions that convert the fields of an exchange to text, for example for a log. Each function
+ * writes a NUL-terminated string to `text`, and returns `text`. Any thread may call them. */
+struct hm_dns_formatters {
+    /* Formats a valid name in wire form, with the escapes of RFC 1035 and without the final dot.
+     * The root is ".". */
+    const char *(*name)(struct hm_bytes name, char text[HM_DNS_TEXT_BYTES]);
+    /* Formats a record type: "MX", or "TYPE123" if it has no mnemonic (RFC 3597). */
+    const char *(*type)(uint16_t type, char text[HM_DNS_TEXT_BYTES]);
+    /* Formats a response code: "NXDOMAIN", or "RCODE23" if the server has no mnemonic for it. */
+    const char *(*rcode)(uint16_t rcode, char text[HM_DNS_TEXT_BYTES]);
+};
+
 /* The server in which a filter runs. */
 struct hm_dns_filter_environment {
     unsigned threads;           /* number of threads that call the hooks */
@@ -149,12 +162,13 @@ struct hm_dns_filter_environment {
      * shared data, store the new pointer atomically, call this function, and free the old data.
      * Call it only from `tick`. The function pointer stays valid after `init`. */
     void (*wait_for_readers)(void);
+    const struct hm_dns_formatters *format; /* stays valid after `init`; since ABI 16 */
 };
 
 /* A filter. Hooks that it does not need are NULL. */
 struct hm_dns_filter {
-    uint32_t abi; /* must be HM_DNS_FILTER_ABI */
-    const char *name;
+    uint32_t abi;     /* must be HM_DNS_FILTER_ABI */
+    const char *name; /* required; for log messages, and for the derivation of `secret` */
     const struct hm_conf_schema *schema; /* schema of its settings */
     size_t state_size;                   /* size of `state` in bytes; it is zeroed before `init` */
     /* Reads the settings into `state`, and reports each error with hm_conf_error. Must have no
@@ -170,7 +184,8 @@ struct hm_dns_filter {
      * filter has dropped the answer, which is then final. */
     enum hm_dns_filter_action (*answer)(void *state, struct hm_dns_exchange *exchange);
     /* Called several times per second in the node's thread, for work such as logging. It must
-     * return quickly. The first call precedes the first query. */
+     * return quickly. The first call precedes the first query. `ctx` belongs to role dns, so use it
+     * only to log and to read the cluster's state. */
     void (*tick)(void *state, struct hm_module_ctx *ctx);
     /* Called after all filters have decided, in the thread that answers. `rcode`, `records` and
      * `size` describe the message that is sent. `next` is HM_DNS_TRUNCATE if the answer was
@@ -184,6 +199,10 @@ struct hm_dns_filter {
      * false while the filter is still loading its data; the previous filters then keep answering,
      * for at most 30 seconds. NULL: the filter is ready after its first `tick`. Since ABI 13. */
     bool (*is_ready)(void *state);
+    /* The `query` hook decides which names a client may read. The node's thread then also calls the
+     * hook for each prerequisite of a dynamic update, so that an update cannot reveal a hidden
+     * name. In that call, only `client` and `name` are set. Since ABI 16. */
+    bool is_acl;
     /* Later releases add hooks here. */
 };
 

@@ -28,7 +28,6 @@
 #ifndef HIVEMIND_LOG_H
 #define HIVEMIND_LOG_H
 
-#include <hivemind/deprecated.h>
 #include <hivemind/status.h>
 
 #include <stdbool.h>

@@ -3,7 +3,6 @@
 #ifndef HIVEMIND_TYPES_H
 #define HIVEMIND_TYPES_H
 
-#include <hivemind/deprecated.h>
 #include <hivemind/status.h>
 
 #include <stdbool.h>

@@ -2,7 +2,7 @@
  * equivalent of the `names` role. Registration is an atomic test-and-set, committed by a quorum.
  *
  * A name belongs to one owner until that owner releases it. Names and owners are 1 to 255 bytes of
- * UTF-8 without control characters, compared bytewise. See modules/names/README.md for the
+ * UTF-8 without control characters, compared bytewise. See modules/roles/names/README.md for the
  * guarantees. The general rules in <hivemind/log.h> apply. */
 #ifndef HIVEMIND_NAMES_H
 #define HIVEMIND_NAMES_H
