@@ -445,8 +445,8 @@ static bool check_sender(struct hm_node *node, const struct hm_sender *sender,
            is_from_participant(node, &sender->peer, message);
 }
 
-/* A node without a log accepts entries only after it has adopted a digest. A leader of release 1.3
- * admits this node although this node then rejects the digest. */
+/* A node without a log accepts entries only after it has adopted a digest, which gives the node its
+ * cluster and generation. */
 static bool awaits_digest(const struct hm_node *node)
 {
     return node->phase == HM_PHASE_JOINING && !hm_recovery_has_log(node);

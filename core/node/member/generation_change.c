@@ -10,7 +10,6 @@
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/membership/control_release.h"
 #include "core/wire/node_conditions.h"
 
 #include <stdio.h>
@@ -30,8 +29,7 @@ struct hm_generation_change {
     struct hm_addr answered_by;
     uint64_t answered_in;
     hm_ms answered_at;
-    bool is_revoked;  /* a trusted control node reported the revocation in that response */
-    bool is_outdated; /* the control plane of the newer generation runs release 1.3 */
+    bool is_revoked; /* a trusted control node reported the revocation in that response */
     /* A trusted control node that may have been recovered. The join is repeated while that node
      * rejects it, because this node's token may still be accepted. */
     struct hm_peer survivor;
@@ -221,10 +219,6 @@ bool hm_generation_change_text(const struct hm_node *node, char *text, size_t si
         number_of(following->answered_in) <= number_of(node->generation)) {
         return false;
     }
-    if (following->is_outdated) {
-        snprintf(text, size, "stale: after a restore, " HM_CONTROL_PLANE_OUTDATED);
-        return true;
-    }
     *conditions |= HM_NODE_NEEDS_JOIN;
     *conditions |= following->is_revoked ? HM_NODE_REVOKED_IN_RESTORE : HM_NODE_MISSED_RESTORE;
     if (following->is_revoked) {
@@ -266,10 +260,7 @@ bool hm_generation_change_on_admitted(struct hm_node *node, const struct hm_send
         }
         return requested;
     }
-    following->is_outdated = hm_joining_is_control_plane_outdated(node, digest);
-    if (!following->is_outdated) {
-        follow_generation(node, digest);
-    }
+    follow_generation(node, digest);
     return true;
 }
 

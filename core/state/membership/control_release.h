@@ -1,15 +1,12 @@
-/* Recognizes the control nodes of release 1.3, in order to refuse them and their backups. The state
- * machine of that release emits different events for the same log. */
+/* Recognizes the control nodes of release 1.3 in stored data: in a backup of that release, which is
+ * refused, and in the joins that a journal of release 2.0 has at level 10. The state machine of
+ * release 1.3 emits different events for the same log. */
 #pragma once
 
 #include "core/state/view/members.h"
 
-/* The last sentence of each such refusal, without a period. */
+/* The last sentence of a refusal of such data, without a period. */
 #define HM_UPGRADE_HELP "See `hivemind help upgrade`"
-/* The reason why a node does not follow a control plane. */
-#define HM_CONTROL_PLANE_OUTDATED                                                                 \
-    "the control plane runs release 1.3, which this release cannot join: install release 1.3 on " \
-    "this machine, and upgrade the cluster to release 2.0.0 first. " HM_UPGRADE_HELP
 
 /* Returns true if the member has role control, and runs a release before 2.0. */
 bool hm_member_is_control_of_1_3(const struct hm_member *member);

@@ -172,6 +172,7 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
                         state->feature, hm_feature_release(state->feature), requester->name.text,
                         requester->feature, hm_feature_release(requester->feature));
     } else if (hm_member_is_control_of_1_3(requester) && !hm_control_plane_runs_1_3(members)) {
+        /* A journal of release 2.0 at level 10 can have such a join, which must stay refused. */
         hm_state_refuse(out, HM_WRONG_FEATURE,
                         "control nodes of releases 1.3 and 2.0 cannot form one control plane, and "
                         "node %s still runs release 1.3",

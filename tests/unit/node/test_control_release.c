@@ -1,5 +1,5 @@
-/* Tests that this release shares neither a control plane nor a journal with release 1.3. A node
- * with feature level 10 stands for that release. */
+/* Tests that a new cluster admits no node of release 2.0, and that a journal of release 1.3 is
+ * refused. A node with feature level 11 stands for release 2.0. */
 #include "core/node/control/recovery.h"
 #include "core/node/member/joining/joining.h"
 #include "core/node/runtime/data_format.h"
@@ -18,32 +18,17 @@ static void expect_refusal(const struct cluster *cluster, size_t number, const c
     assert_false(hm_recovery_has_log(cluster->nodes[number]));
 }
 
-TEST(test_no_newer_node_joins_a_control_plane_of_1_3)
-{
-    const struct hm_module *const modules[] = {&control_module, &dns_module, &host_module};
-    HM_EACH(modules, HM_COUNT(modules), module) {
-        struct cluster cluster = {.feature = HM_FEATURE_1_3};
-        start(&cluster, "c1", &control_module, true);
-        run_for(&cluster, JOIN_MS);
-        cluster.feature = HM_FEATURE_LEVEL;
-        size_t newer = start(&cluster, "newer", *module, false);
-        run_for(&cluster, JOIN_MS);
-        expect_refusal(&cluster, newer, "the control plane runs release 1.3");
-        finish(&cluster);
-    }
-}
-
-TEST(test_a_waiting_host_of_1_3_is_not_admitted_to_a_new_cluster)
+TEST(test_a_waiting_host_of_2_0_is_not_admitted_to_a_new_cluster)
 {
     struct cluster cluster = {.as_owner = true};
     start(&cluster, "c1", &control_module, false);
-    cluster.feature = HM_FEATURE_1_3;
+    cluster.feature = HM_FEATURE_2_0;
     size_t older = start(&cluster, "older", &host_module, false);
     run_for(&cluster, 3000);
     send_command(&cluster, 0, &HM_MSG(bootstrap_command, .now = true));
     run_for(&cluster, JOIN_MS);
     assert_int_equal(hm_state_feature(cluster.nodes[0]->control.state), HM_FEATURE_LEVEL);
-    expect_refusal(&cluster, older, "has level 10 (release 1.3)");
+    expect_refusal(&cluster, older, "has level 11 (release 2.0)");
     finish(&cluster);
 }
 

@@ -20,7 +20,6 @@
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/roles.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/membership/control_release.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/limits.h"
 #include "core/wire/node_conditions.h"
@@ -629,14 +628,6 @@ static void tick_joining(struct hm_node *node)
     }
 }
 
-bool hm_joining_is_control_plane_outdated(const struct hm_node *node,
-                                          const struct hm_joined *digest)
-{
-    return node->config.feature >= HM_FEATURE_2_0 &&
-           HM_FIND(digest->members, digest->members_count, member,
-                   hm_member_is_control_of_1_3(member));
-}
-
 void hm_joining_adopt(struct hm_node *node, const struct hm_joined *digest)
 {
     node->cluster = digest->cluster;
@@ -810,10 +801,6 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
     }
     if (digest->status != HM_OK) {
         record_refusal_reason(node, sender, (enum hm_status)digest->status, digest->reason, true);
-        return;
-    }
-    if (hm_joining_is_control_plane_outdated(node, digest)) {
-        note_reason(node, HM_WRONG_FEATURE, hm_bytes_of_text(HM_CONTROL_PLANE_OUTDATED), NULL);
         return;
     }
     hm_joining_adopt(node, digest);

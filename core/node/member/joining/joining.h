@@ -27,10 +27,6 @@ void hm_joining_send_soon(struct hm_node *node, const struct hm_addr *destinatio
 uint64_t hm_joining_send(struct hm_node *node, const struct hm_peer *to);
 /* Applies an accepted join. The node becomes a member as soon as its cluster id is durable. */
 void hm_joining_adopt(struct hm_node *node, const struct hm_joined *digest);
-/* Returns true if this node must not adopt the digest, because its control nodes run release 1.3.
- * That control plane accepts site rules in tags, which this node would not enforce. */
-bool hm_joining_is_control_plane_outdated(const struct hm_node *node,
-                                          const struct hm_joined *digest);
 /* Responds to the UDP and TCP probes with which the leader tests this node before admitting it. */
 void hm_joining_on_reach(struct hm_node *node, const struct hm_sender *sender,
                          const struct hm_message *message);
