@@ -4,8 +4,7 @@
 #include <sodium.h>
 #include <string.h>
 
-#define FORMAT          2u
-#define FORMAT_OBSOLETE 1u /* written by 0.x releases */
+#define FORMAT 2u
 
 /* Maximum size of a block's message. The header, which lists all logs, is much smaller. */
 #define BLOCK_BYTES_MAX (HM_BACKUP_DATA_BYTES_MAX + 64u)
@@ -201,15 +200,10 @@ static enum hm_status read_start(struct hm_backup_reader *reader)
         hm_buf_append_text(reader->error, "the file is not a Hivemind backup");
         return HM_DAMAGED;
     }
-    if (format == FORMAT_OBSOLETE) {
-        hm_buf_append_text(reader->error, "cannot read the backup: it was written by Hivemind 0.x; "
-                                          "see `hivemind help upgrade`");
-        return HM_WRONG_FEATURE;
-    }
     if (format != FORMAT) {
         hm_buf_printf(reader->error,
                       "the backup has format %" PRIu32
-                      ", but this release reads format %u; try a newer release",
+                      ", but this release reads format %u; use the release that wrote the backup",
                       format, FORMAT);
         return HM_WRONG_FEATURE;
     }

@@ -34,9 +34,9 @@ int hm_disk_open(int from, const char *path, bool follow);
  * because root lacks CAP_DAC_OVERRIDE in many containers. Returns -1 with errno on failure. */
 int hm_disk_open_in(int directory, const char *name, int flags);
 
-/* Returns HM_WRONG_FEATURE, with a message in `error`, if a 0.x release wrote the directory,
- * which must then not be modified. hm_disk_change_owner and hm_disk_lock check this before any
- * change. */
+/* Returns HM_WRONG_FEATURE, with a message in `error`, if the directory has a format below
+ * HM_FEATURE_OLDEST, or an identity without a format. The directory must then not be modified.
+ * hm_disk_change_owner and hm_disk_lock check this before any change. */
 HM_MUST_USE enum hm_status hm_disk_check_format(const char *directory, struct hm_buf *error);
 
 /* Creates the directory as hm_disk_make_directory does, and changes the owner of the directory and

@@ -131,7 +131,7 @@ static bool change_owner(int at, const char *name, uid_t from, uid_t uid, gid_t 
     return fchownat(fd, "", uid, gid, AT_EMPTY_PATH) == 0;
 }
 
-/* Returns true if the format file is from a release 0.x, and false if it is newer or corrupt. */
+/* Returns false for a corrupt file, which the node reports when it reads the directory. */
 static bool names_obsolete_format(struct hm_bytes content)
 {
     struct hm_format_file file;
@@ -142,18 +142,19 @@ enum hm_status hm_disk_check_format(const char *directory, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, format);
     HM_LOCAL(hm_buf, identity);
-    /* In releases 0.x only control nodes had a format file. A node that starts writes the identity
-     * second, so the identity is read first. */
+    /* The node takes a directory without a format file for a new directory, so only this check
+     * refuses an identity without that file. A node that starts writes the identity second, so the
+     * identity is read first. */
     bool has_identity = hm_text_read_in(directory, HM_NODE_IDENTITY_FILE, &identity);
     bool is_obsolete = hm_text_read_in(directory, HM_NODE_FORMAT_FILE, &format)
                            ? names_obsolete_format(hm_buf_view(&format))
                            : errno == ENOENT && has_identity;
     if (is_obsolete) {
-        hm_buf_printf(
-            error,
-            "cannot use the data directory %s: it was written by Hivemind 0.x, which this "
-            "release cannot read; move it away and see `hivemind help upgrade`",
-            directory);
+        hm_buf_printf(error,
+                      "cannot use the data directory %s: its file " HM_NODE_FORMAT_FILE
+                      " is missing, or names a format that this release cannot read. Run the "
+                      "release that wrote the directory, or move the directory away",
+                      directory);
     }
     return is_obsolete ? HM_WRONG_FEATURE : HM_OK;
 }

@@ -23,8 +23,7 @@ def stopped_node(cluster):
     return node, backup
 
 
-def test_data_directory_of_0_x_is_refused():
-    """In 0.x a control node had a format below 7, and other nodes had no format file."""
+def test_data_directory_with_an_old_or_missing_format_is_refused():
     with Cluster() as cluster:
         node, backup = stopped_node(cluster)
         (node.data / "journal-0000000000000009.new").touch()  # a node that starts deletes this
@@ -36,18 +35,18 @@ def test_data_directory_of_0_x_is_refused():
             before = contents(node.data)
             for command in ("run",), ("control", "restore", backup, "--replace", "--yes"):
                 result = hivemind(*command, "-c", node.file)
-                assert result.returncode != 0 and "written by Hivemind 0.x" in result.stderr, result
+                assert result.returncode != 0 and "format is missing, or names a format that this release cannot read" in result.stderr, result
                 assert contents(node.data) == before
 
 
-def test_backup_of_0_x_is_refused():
+def test_backup_with_an_old_format_is_refused():
     with Cluster() as cluster:
         _, backup = stopped_node(cluster)
         old = backup.read_bytes()[:8] + struct.pack("<I", 1) + backup.read_bytes()[12:]
         backup.write_bytes(old)
         node = cluster.add("c2", free_ports(1)[0], "control", "")
         result = hivemind("control", "restore", backup, "--yes", "-c", node.file)
-        assert result.returncode != 0 and "written by Hivemind 0.x" in result.stderr, result
+        assert result.returncode != 0 and "has format 1, but this release reads format 2" in result.stderr, result
         assert backup.read_bytes() == old and not node.data.exists()
 
 
