@@ -19,16 +19,7 @@
 
 #define ANSWER_MS 5000
 
-enum {
-    KEY_ZONE = 0x500,
-    KEY_NAME,
-    KEY_ADDRESS,
-    KEY_DRY_RUN,
-    KEY_RESTORE,
-    KEY_REPLACE,
-    KEY_FORCE,
-    KEY_KEY
-};
+enum { KEY_ZONE = 0x500, KEY_NAME, KEY_ADDRESS, KEY_DRY_RUN, KEY_RESTORE, KEY_REPLACE, KEY_KEY };
 
 /* `hivemind restore` has all options except the first. */
 static const struct argp_option options[] = {
@@ -48,7 +39,6 @@ static const struct argp_option options[] = {
     {"no-resolver", HM_OPTION_NO_RESOLVER, NULL, 0, HM_SETUP_NO_RESOLVER_HELP},
     {"dry-run", KEY_DRY_RUN, NULL, 0, "Print the files without changing anything"},
     {"replace", KEY_REPLACE, NULL, 0, HM_RESTORE_REPLACE_HELP},
-    {"force", KEY_FORCE, NULL, 0, HM_BACKUP_FORCE_HELP},
     {"key", KEY_KEY, "KEYFILE|-", 0,
      "File with the cluster key for a restore, or - to be prompted. Backups do not contain the key "
      "(default: " HM_SETUP_KEY ")"},
@@ -91,10 +81,6 @@ static void check_init_options(struct hm_invocation *invocation, struct argp_sta
     if (hm_invocation_option(invocation, KEY_REPLACE) &&
         !hm_invocation_option(invocation, KEY_RESTORE)) {
         argp_error(state, "--replace requires --restore");
-    }
-    if (hm_invocation_option(invocation, KEY_FORCE) &&
-        !hm_invocation_option(invocation, KEY_RESTORE)) {
-        argp_error(state, "--force requires --restore");
     }
 }
 

@@ -33,8 +33,6 @@ static const struct hm_conf_key site_keys[] = {
     {"allow", HM_CONF_TEXT, HM_CONF_LIST, .required = true,
      .help = "clients that may use the site: any, none, or a list of addresses, CIDR prefixes and "
              "the keyword private"},
-    {"exclusive", HM_CONF_SERVICE, HM_CONF_LIST,
-     .help = "obsolete; the key causes a warning, and has no effect"},
     {"redirects", HM_CONF_DOMAIN, HM_CONF_LIST, .unit = "wildcard",
      .help = "further names, which redirect to the site"},
     {"routes", HM_CONF_MAP, HM_CONF_LIST, .child = &route_schema,
@@ -253,7 +251,6 @@ bool hm_site_file_read(struct hm_site_file *file, const struct hm_conf_node *roo
         HM_EACH(site.routes, site.routes_count, route) {
             hm_site_options_sort(&route->options);
         }
-        file->has_exclusive = file->has_exclusive || hm_conf_is_set(map, "exclusive");
         HM_APPEND(file->sites, file->count) = site;
     }
     return errors->count == 0;

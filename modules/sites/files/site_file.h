@@ -24,7 +24,6 @@ struct hm_site_file {
     } *places; /* of each name that was read, including the redirects */
     size_t place_count;
     struct hm_index by_name; /* of `places` */
-    bool has_exclusive;      /* a site has the obsolete key `exclusive` */
     struct hm_arena arena;
 };
 

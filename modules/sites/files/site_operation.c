@@ -156,12 +156,6 @@ static void prepare_change(struct hm_site_operation *operation)
         fail_operation(operation, HM_TOO_LARGE);
         return;
     }
-    if (operation->file.has_exclusive) {
-        json_array_append_new(operation->warnings,
-                              json_string("the key 'exclusive' is obsolete, and has no effect. An "
-                                          "instance without --vhost now serves only the declared "
-                                          "sites and routes of its service. Remove the key"));
-    }
     operation->result =
         json_pack("{s:o, s:[], s:I, s:b, s:i, s:i, s:i, s:[], s:[]}", "changes",
                   hm_site_plan_describe(&operation->plan, &operation->inventory), "effects",

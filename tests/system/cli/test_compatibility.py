@@ -1,5 +1,6 @@
-"""Every configuration key, nginx directive, command, option, API path and metric of the previous release still exists
-(docs/reference/compatibility.md). The lists come from the programs of both releases, and from their generated references."""
+"""Every configuration key, nginx directive, command, option, API path and metric of the previous release still exists,
+unless a major release has removed it (docs/reference/compatibility.md). The lists come from the programs of both releases, and
+from their generated references."""
 
 import json
 import os
@@ -13,6 +14,9 @@ from cluster import BUILD
 from paths import ROOT
 
 pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.needs("nginx_module")]
+
+# The names of the previous release that this major release has removed. CHANGELOG.md lists them under "Breaking changes".
+REMOVED = {f"hivemind {command} --force" for command in ("init", "restore", "control backup", "control restore")}
 
 
 def run_program(build, name, *arguments):
@@ -103,4 +107,4 @@ def test_no_name_was_removed(list_names, examples):
     previous = set(list_names(previous_release.build()))
     print(f"release {previous_release.VERSION} has {len(previous)} entries")
     assert examples <= previous
-    assert sorted(previous - set(list_names(BUILD))) == []
+    assert previous - set(list_names(BUILD)) == previous & REMOVED

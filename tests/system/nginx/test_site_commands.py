@@ -101,8 +101,7 @@ def test_apply_and_delete_work_as_documented():
         for proxy in sites.proxies:
             assert [proxy.get(SHOP, path, **VISITOR) for path in ("/", "/api/x", "/admin")] == ["200 shop /", "200 api /x", "403"]
         assert apply_text(sites, shop).startswith("0 changed, 1 unchanged")
-        obsolete = apply_text(sites, shop + "    exclusive: [shop]\n")
-        assert "warning: the key 'exclusive' is obsolete" in obsolete and "0 changed, 1 unchanged" in obsolete, obsolete
+        assert "unknown key 'exclusive'" in apply_text(sites, shop + "    exclusive: [shop]\n", code=2)
 
         announce(sites.hosts[1], "blog", start_application("blog"), "--vhost", "blog.corp.internal")
         assert run_site(sites, "list").split() == listed.split()

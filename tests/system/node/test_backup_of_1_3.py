@@ -18,22 +18,21 @@ HELD_BACKUP = pathlib.Path(__file__).with_name("held_at_level_10.backup")
 LEVEL_WARNING = "feature level too low"
 
 
-@pytest.mark.parametrize("force", [[], ["--force"]])
-def test_a_backup_of_1_3_is_refused(force):
+def test_a_backup_of_1_3_is_refused():
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control")
         for command in ("backup", "--check", BACKUP), ("restore", BACKUP, "--other-key", "--yes", "-c", node.file):
-            refused = hivemind("control", *command, *force)
+            refused = hivemind("control", *command)
             assert refused.returncode == 1 and "upgrade the cluster to release 2.0.0" in refused.stderr, refused
         assert not node.data.exists()
 
 
 def test_a_backup_of_2_0_at_level_10_is_restored_with_a_warning():
-    check = hivemind("control", "backup", "--check", HELD_BACKUP, "--force", "--format", "json")
-    assert check.returncode == 0 and json.loads(check.stdout)["findings"] == [], check
+    check = hivemind("control", "backup", "--check", HELD_BACKUP, "--format", "json")
+    assert check.returncode == 0 and "findings" not in json.loads(check.stdout), check
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control")
-        restore = hivemind("control", "restore", HELD_BACKUP, "--other-key", "--yes", "--force", "-c", node.file)
+        restore = hivemind("control", "restore", HELD_BACKUP, "--other-key", "--yes", "-c", node.file)
         assert restore.returncode == 0, restore
         until("the node is healthy", node.start().is_healthy)
         assert node.logged(LEVEL_WARNING)

@@ -120,6 +120,22 @@ TEST(release_1_3_can_read_every_record_that_omits_no_allow)
     assert_int_equal(find_record_kind("/api api -"), HM_MSG_declared_name);
 }
 
+TEST(a_stored_site_with_exclusive_services_is_decoded)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, value);
+    struct hm_label exclusive = {hm_name_of("shop")};
+    const struct hm_site_declaration_1_3 stored = {.name = hm_bytes_of_text("shop.example"),
+                                                   .service = hm_name_of("shop"),
+                                                   .allow = hm_bytes_of_text(OFFICE),
+                                                   .exclusive = &exclusive,
+                                                   .exclusive_count = 1};
+    struct hm_declared_name decoded;
+    hm_message_encode(&value, &HM_MSG(declared_name_1_3, .site = stored));
+    assert_true(hm_declared_name_decode(hm_buf_view(&value), &arena, &decoded));
+    assert_true(hm_text_is(decoded.site.allow, OFFICE));
+}
+
 TEST(a_wildcard_passes_on_its_login_and_no_alias_avoids_it)
 {
     HM_LOCAL(hm_arena, arena);

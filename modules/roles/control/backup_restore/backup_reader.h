@@ -5,9 +5,6 @@
 
 #include <jansson.h>
 
-/* The help for the option --force of the commands that read a backup. */
-#define HM_BACKUP_FORCE_HELP "Has no effect; accepted for compatibility with release 2.0"
-
 /* Checks a complete file ("-": standard input), and prints an error. `keeps`: keep the content, for
  * a restore. Returns the exit code. The caller frees `check` with hm_backup_check_fini in any
  * case. */

@@ -13,12 +13,11 @@
 /* A node reports after 5 s that it finds no leader; wait a little longer. */
 #define LEADER_MS 6000u
 
-enum { KEY_CHECK = 0x400, KEY_FORCE, KEY_LOCAL = 'l' };
+enum { KEY_CHECK = 0x400, KEY_LOCAL = 'l' };
 
 static const struct argp_option options[] = {
     {"check", KEY_CHECK, NULL, 0,
      "Verify and describe the existing backup FILE instead of writing a backup"},
-    {"force", KEY_FORCE, NULL, 0, HM_BACKUP_FORCE_HELP},
     {"local", KEY_LOCAL, NULL, 0,
      "Back up this node's copy of the data, which may be out of date. Works without quorum. Only "
      "logs that this node does not store are fetched from other nodes"},
@@ -189,9 +188,7 @@ static int check_backup(const struct hm_invocation *invocation)
         return code;
     }
     if (invocation->options.json) {
-        json_t *report = hm_backup_reader_json(&found);
-        json_object_set_new(report, "findings", json_array()); /* a stable key of release 2.0 */
-        hm_json_print(report);
+        hm_json_print(hm_backup_reader_json(&found));
     } else {
         hm_backup_reader_print(&found);
     }
@@ -203,10 +200,6 @@ static int run_backup(struct hm_invocation *invocation)
     const char *file = invocation->words[0];
     if (hm_invocation_option(invocation, KEY_CHECK)) {
         return check_backup(invocation);
-    }
-    if (hm_invocation_option(invocation, KEY_FORCE)) {
-        hm_print_error("--force requires --check");
-        return EXIT_USAGE;
     }
     if (strcmp(file, "-") == 0 && isatty(STDOUT_FILENO)) {
         hm_print_error(

@@ -25,7 +25,7 @@
 /* The root keys that rotations have replaced. The daily backup writes this file. */
 #define PREVIOUS_ROOT_KEYS_FILE "previous-root.keys"
 
-enum { KEY_CHECK = 0x500, KEY_OTHER_KEY, KEY_REPLACE, KEY_FORCE };
+enum { KEY_CHECK = 0x500, KEY_OTHER_KEY, KEY_REPLACE };
 
 static const struct argp_option options[] = {
     {"config", 'c', "CONFIG", 0,
@@ -37,7 +37,6 @@ static const struct argp_option options[] = {
      "Allow a cluster key that differs from the backup's key, to create a copy that is isolated "
      "from the original cluster, or to restore a backup from before a key rotation"},
     {"replace", KEY_REPLACE, NULL, 0, HM_RESTORE_REPLACE_HELP},
-    {"force", KEY_FORCE, NULL, 0, HM_BACKUP_FORCE_HELP},
     {0},
 };
 
