@@ -29,9 +29,6 @@ bool ngx_http_hivemind_remove_prefix(ngx_http_request_t *r, struct hm_bytes pref
 ngx_int_t ngx_http_hivemind_add_rules(ngx_http_core_main_conf_t *core);
 /* Adds the variables (ngx_http_hivemind_variables.c), before the configuration is read. */
 ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf);
-/* Call after the configuration is parsed. If the configuration uses the name of a variable from
- * before release 1.0, logs the new name and returns NGX_ERROR. */
-ngx_int_t ngx_http_hivemind_reject_renamed_variables(ngx_conf_t *cf);
 /* Installs the selection of the sites server. Call after the configuration is parsed. Logs the
  * reason and returns NGX_ERROR if a server without site rules shares a port with the sites. */
 ngx_int_t ngx_http_hivemind_add_sites(ngx_conf_t *cf);

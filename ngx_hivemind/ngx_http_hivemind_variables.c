@@ -1,5 +1,4 @@
 /* The variables that nginx's configuration can use. */
-#include "core/base/renamed_names.h"
 #include "ngx_hivemind/https/certificate.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_outcome.h"
@@ -122,21 +121,6 @@ ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf)
         }
         variable->get_handler = row->get_handler;
         variable->data = row->data;
-    }
-    return NGX_OK;
-}
-
-ngx_int_t ngx_http_hivemind_reject_renamed_variables(ngx_conf_t *cf)
-{
-    ngx_http_core_main_conf_t *core = ngx_http_conf_get_module_main_conf(cf, ngx_http_core_module);
-    const ngx_http_variable_t *used = core->variables.elts;
-    HM_EACH(used, core->variables.nelts, variable) {
-        const struct hm_renamed *renamed = hm_renamed_find(
-            HM_RENAMED_VARIABLE, "", (struct hm_bytes){variable->name.data, variable->name.len});
-        if (renamed) {
-            ngx_log_error(NGX_LOG_EMERG, cf->log, 0, "hivemind: %s", renamed->message);
-            return NGX_ERROR;
-        }
     }
     return NGX_OK;
 }
