@@ -193,9 +193,6 @@ PLUGIN_WORDS = ("autoscaler consul container dc gip store vip nginx ngx"
 ORDINARY_USE = re.compile(r'(?<!hivemind )(?<!role )(?<![-_./])(?!(?<=^")store )\b([Ss]tore|[Cc]ontainer)s?\b(?! role)')
 # (folders, word): why the word may appear in the files of those folders. Only a folder that ends in * includes its subfolders.
 PLUGIN_WORD_EXCEPTIONS = {
-    ("core/base", "autoscaler"): "the table of names that 1.0 renamed has the role's former name",
-    ("core/base", "store"): "the same table has two options of `hivemind store`",
-    ("core/base", "vip"): "the same table has the former name of the help topic",
     ("core/conf", "nginx"): "nginx shares the escapes of YAML, so one function quotes values for both",
     ("core/include/hivemind", "nginx"): "virtual host claims stay in the core, and plugins must find the nodes that serve them",
     ("core/node core/node/queries", "nginx"): "the node in nginx holds the catalog without a quorum, and is installed by a package, not as a role",
@@ -209,7 +206,7 @@ PLUGIN_WORD_EXCEPTIONS = {
     ("core/wire core/crypto", "nginx"): "the messages and the offline token carry that second key",
     ("core/service", "nginx"): "the errors about name lists and splits explain their effect on nginx",
 }
-PLUGIN_WORD_EXCEPTIONS_MAX = 15
+PLUGIN_WORD_EXCEPTIONS_MAX = 12
 
 # Program logic reads codes, not sentences. Only this file decodes the phrases of release 2.1.
 PHRASE_DECODERS = "core/wire/legacy_phrases."

@@ -1,7 +1,5 @@
 #include "core/conf/tree.h"
 
-#include "core/base/renamed_names.h"
-
 #include <string.h>
 
 /* A node in a map shares the name of its row, and most other keys differ in the first letter. */
@@ -128,12 +126,7 @@ bool hm_conf_check_choice(const struct hm_conf_node *node, const char *what,
     }
     HM_LOCAL(hm_buf, text);
     hm_buf_printf(&text, "unknown %s %s", what, HM_QUOTED(node->text));
-    const struct hm_renamed *renamed =
-        hm_renamed_find(HM_RENAMED_KEY, "", hm_bytes_of_text(node->text));
-    if (renamed && HM_FIND(choices, count, choice, strcmp(*choice, renamed->new_name) == 0)) {
-        hm_buf_printf(&text, ": %s", renamed->message);
-        best = NULL;
-    } else if (best) {
+    if (best) {
         hm_buf_printf(&text, ": did you mean '%s'?", best);
     } else {
         hm_buf_append_text(&text, count ? ": valid values are " : ": none are available");

@@ -1,5 +1,4 @@
-/* Suggests a fix for an unknown key, which may be renamed, misspelled or in the wrong section. */
-#include "core/base/renamed_names.h"
+/* Suggests a fix for an unknown key, which may be misspelled or in the wrong section. */
 #include "core/conf/internal.h"
 
 #include <string.h>
@@ -36,10 +35,7 @@ const char *hm_conf_suggest_key(const struct hm_conf *conf, const struct hm_conf
     /* Only a node's file has roles. Requests and settings of DNS filters are parsed here, too. */
     bool accepts_modules = schema == conf->schema && hm_conf_row(schema, "roles");
     HM_LOCAL(hm_buf, path);
-    const struct hm_renamed *renamed = hm_renamed_find(HM_RENAMED_KEY, "", hm_bytes_of_text(name));
-    if (renamed && hm_conf_row(schema, renamed->new_name)) {
-        hm_buf_append_text(text, renamed->message);
-    } else if (conf->is_yaml && strcmp(name, "<<") == 0) {
+    if (conf->is_yaml && strcmp(name, "<<") == 0) {
         hm_buf_append_text(text, "YAML merge keys are not supported; write each key explicitly");
     } else if (best) {
         hm_buf_printf(text, "did you mean '%s'?", best);

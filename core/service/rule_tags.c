@@ -1,9 +1,13 @@
 #include "core/service/rule_tags.h"
 
-#include "core/base/renamed_names.h"
 #include "core/service/site_selection.h"
 
 #include <string.h>
+
+/* Ends the error for a tag that the site file has replaced. */
+#define HM_SITE_FILE_ADVICE                                                         \
+    "declare allowlists, routes and redirects in the site file, as `hivemind help " \
+    "declared-sites` describes"
 
 bool hm_tag_is_removed(struct hm_bytes tag, struct hm_buf *why)
 {

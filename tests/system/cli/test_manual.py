@@ -181,11 +181,6 @@ def test_help_finds_sections_by_heading():
     assert missing.returncode == 2 and "no-topic" in missing.stderr, missing
 
 
-def test_a_renamed_topic_names_its_replacement():
-    done = hivemind("help", "intruders")
-    assert done.returncode == 2 and "security" in done.stderr, done
-
-
 def test_generated_references_are_help_topics():
     commands = read_help("cli")
     assert "Usage: hivemind dns key add" in commands and "--take-over" in commands

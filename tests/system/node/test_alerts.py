@@ -535,8 +535,6 @@ def test_events_are_filtered_by_kind():
         done = node.cli("events", "--kind", "user_event,member_joined", "--format", "json")
         assert {json.loads(line)["kind"] for line in done.stdout.splitlines()} == {"member_joined", "user_event"}, done
         for arguments, phrase in ((["--kind", "user_event,ping"], "unknown event kind 'ping'"), (["--exec", "true"], "requires --follow"),
-                                  (["--follow", "--kind", "service_down"], "use 'problem_started'"),
-                                  (["--follow", "--kind", "user_event,site_available"], "use 'problem_ended'"),
                                   (["--kind", "problem_ended"], "require --follow"),
                                   (["--follow", "--retry", "1h"], "requires --exec")):
             done = node.cli("events", *arguments)

@@ -1,6 +1,5 @@
 /* Command line parsing: finds a command in its group, parses words and options with argp, and runs
  * it. */
-#include "core/base/renamed_names.h"
 #include "core/base/secrets.h"
 #include "core/base/words.h"
 #include "core/conf/error_list.h"
@@ -154,21 +153,8 @@ static void print_help(const struct hm_command *group, const char *path, FILE *o
             doc[first] ? doc + first + 1 : "");
 }
 
-/* Returns a command path without the program name: "store set" for "hivemind store set". */
-static const char *skip_program_name(const char *path)
-{
-    const char *space = strchr(path, ' ');
-    return space ? space + 1 : "";
-}
-
 static int unknown_command(const struct hm_command *group, const char *path, const char *word)
 {
-    const struct hm_renamed *renamed =
-        hm_renamed_find(HM_RENAMED_COMMAND, skip_program_name(path), hm_bytes_of_text(word));
-    if (renamed) {
-        hm_print_error("%s", renamed->message);
-        return EXIT_USAGE;
-    }
     const char *nearest = NULL;
     for (const struct hm_command *const *verb = hm_command_all(group); *verb; verb++) {
         size_t size = strlen(word);
@@ -211,12 +197,6 @@ static bool is_manual_request(int count, char **words)
 
 static int print_manual(int count, char **words)
 {
-    const struct hm_renamed *renamed =
-        hm_renamed_find(HM_RENAMED_TOPIC, "", hm_bytes_of_text(words[0]));
-    if (renamed) {
-        hm_print_error("%s", renamed->message);
-        return EXIT_USAGE;
-    }
     if (count == 1 && strcmp(words[0], HM_TOPIC_LIST) == 0) {
         return hm_topics_print();
     }
@@ -470,18 +450,6 @@ static const char *find_dashed(const struct hm_command *command, int argc, char 
     return NULL;
 }
 
-/* Finds an option with its name from before release 1.0; NULL: there is none. This runs before
- * argp, which would accept --take as an abbreviation of --take-over. */
-static const struct hm_renamed *find_renamed_option(const char *scope, int argc, char **argv)
-{
-    const struct hm_renamed *renamed = NULL;
-    for (int i = 1; i < argc && !renamed && strcmp(argv[i], "--") != 0; i++) {
-        const struct hm_bytes name = {(const uint8_t *)argv[i], strcspn(argv[i], "=")};
-        renamed = hm_renamed_find(HM_RENAMED_OPTION, scope, name);
-    }
-    return renamed;
-}
-
 static bool starts_without_node(const struct hm_invocation *invocation)
 {
     const struct hm_command *command = invocation->command;
@@ -497,12 +465,6 @@ static bool starts_without_node(const struct hm_invocation *invocation)
 static int run_one(const struct hm_command *called, int argc, char **argv)
 {
     const struct hm_command *command = called->alias_of ? called->alias_of : called;
-    const struct hm_renamed *renamed = find_renamed_option(
-        called->alias_of ? command->name : skip_program_name(argv[0]), argc, argv);
-    if (renamed) {
-        hm_print_error("%s", renamed->message);
-        return EXIT_USAGE;
-    }
     const char *dashed = find_dashed(command, argc, argv);
     if (dashed) {
         hm_print_error(

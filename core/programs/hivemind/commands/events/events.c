@@ -1,5 +1,4 @@
 /* `hivemind events`: prints the events of the log in order, or passes them to a command. */
-#include "core/base/renamed_names.h"
 #include "core/programs/hivemind/commands/events/error_watch.h"
 #include "core/programs/hivemind/commands/events/event_cursor.h"
 #include "core/programs/hivemind/commands/events/event_delivery.h"
@@ -104,10 +103,6 @@ static bool is_kind_wanted(const struct hm_invocation *invocation, const char *k
 
 static void check_kind(struct argp_state *state, struct hm_bytes name)
 {
-    const struct hm_renamed *removed = hm_renamed_find(HM_RENAMED_EVENT_KIND, "", name);
-    if (removed) {
-        argp_error(state, "%s", removed->message);
-    }
     HM_LOCAL(hm_buf, known);
     bool is_known = HM_FIND(derived_kinds, HM_COUNT(derived_kinds), kind, hm_text_is(name, *kind));
     for (enum hm_message_kind kind = HM_MSG_NONE;
