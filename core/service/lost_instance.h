@@ -1,5 +1,6 @@
-/* A host of release 1.3 briefly lists an instance that has disappeared without being withdrawn. To
- * most readers, such a lost instance is drained and its port is closed. */
+/* A host of release 1.3 briefly listed an instance that had disappeared without being withdrawn.
+ * The host configs in the journals and backups that release 2.0 wrote at level 10 can have such a
+ * lost instance. To most readers, the instance is drained and its port is closed. */
 #pragma once
 
 #include "core/wire/message.h"

@@ -1,6 +1,6 @@
 /* The tags that concern the rules of sites: HM_INTERNAL_TAG, and the tags that release 2.0 has
- * removed. A new announcement must not have a removed tag. Hosts of release 1.3 and saved
- * announcements may have such tags, whose effect site_selection.h defines. */
+ * removed. A new announcement must not have a removed tag. Saved announcements, and the host
+ * configs in journals and backups, may have such tags, whose effect site_selection.h defines. */
 #pragma once
 
 #include "core/wire/message.h"

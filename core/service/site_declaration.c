@@ -344,6 +344,8 @@ const char *hm_site_source_name(unsigned source)
 
 /* ---- records ---- */
 
+/* Releases 2.0 and 2.1 store every site without options as declared_name_1_3, so their journals,
+ * snapshots and backups need that message. A replay must also write the same record again. */
 static bool fits_release_1_3(const struct hm_site_declaration *site)
 {
     return !hm_site_has_options(site) &&
@@ -374,6 +376,7 @@ void hm_declared_name_encode(const struct hm_declared_name *name, struct hm_buf 
     hm_message_encode(out, &HM_MSG(declared_name_1_3, .site = old, .target = name->target));
 }
 
+/* Drops the list `exclusive`, which a site that release 1.3 stored can have. */
 static struct hm_declared_name convert_from_1_3(const struct hm_declared_name_1_3 *old,
                                                 struct hm_arena *arena)
 {

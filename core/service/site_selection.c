@@ -1,10 +1,11 @@
 #include "core/service/site_selection.h"
 
-/* The rule tags of release 1.3, which saved announcements may still have. */
+/* The rule tags of release 1.3. Saved announcements may still have them, as may the host configs in
+ * the journals and backups of releases 2.0 and 2.1. They keep such an instance restricted. */
 #define ROUTE_TAG        "route=/"
 #define STRIP_PREFIX_TAG HM_RESERVED_TAG_PREFIX "strip-prefix="
 #define REDIRECT_TAG     "redirect="
-/* The allowlist of release 0.7, which release 1.3 reads as "deny all". */
+/* The allowlist of release 0.7, which the same data may have. It meant "deny all" in 1.3. */
 #define ONLY_TAG "only="
 
 static bool begins_with(struct hm_bytes tag, const char *prefix)

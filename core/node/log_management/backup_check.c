@@ -59,8 +59,9 @@ static enum hm_status check_log(const struct hm_backup_check *check,
     return fits ? HM_OK : HM_DAMAGED;
 }
 
-/* Release 1.3 kept allowlists outside of declarations, so its restricted sites would become public.
- * The level alone does not identify that release, because release 2.0 can hold the same level. */
+/* Refuses a backup of release 1.3, which kept allowlists outside of declarations, so its restricted
+ * sites would become public. The level alone does not identify such a backup, because release 2.0
+ * also wrote backups at level 10, and those must open. */
 static enum hm_status check_release(const struct hm_state *state, struct hm_buf *error)
 {
     if (hm_state_feature(state) >= HM_FEATURE_1_3 &&

@@ -23,6 +23,7 @@ void hm_departure_rules_lose_name_list(struct hm_state *state, const struct hm_n
 /* Deletes the records beyond HM_DEPARTURES_MAX. Call this after each request. */
 void hm_departure_rules_trim(struct hm_state *state, struct hm_outcome *out);
 /* Derives the records from the retained events up to `last_index`, unless the state has records.
- * A backup of release 1.3 has only the events. */
+ * A backup of release 1.3 has only the events, and the journal of a cluster that release 2.0
+ * restored from such a backup begins with that state. */
 void hm_departure_rules_adopt_events(struct hm_state *state, uint64_t last_index,
                                      struct hm_outcome *out);

@@ -179,8 +179,9 @@ static bool loses_vhost(const struct replacement *replacement, const struct hm_s
     return false;
 }
 
-/* A drain needs a record only to supersede a loss. Before release 2.1, a loss in the same
- * replacement did not count. */
+/* A drain needs a record only to supersede a loss. Below level 12, a loss in the same replacement
+ * does not count: the journals of release 2.0, and of release 2.1 during a hold, must replay to the
+ * same records. */
 static bool needs_drain_record(const struct replacement *replacement, const struct hm_name *service)
 {
     if (may_have_loss(replacement->state, service)) {

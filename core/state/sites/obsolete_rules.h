@@ -1,7 +1,7 @@
 /* The site rules that release 1.3 has stored outside of declarations. A cluster that was upgraded
- * from that release can still have these records. Nothing can write the records, and this release
- * ignores them. Their deletion emits events, so voters of release 2.0 must see the same deletion.
- */
+ * from that release can still have these records in its journals, snapshots and backups. Nothing
+ * can write the records, and this release ignores them. Their deletion emits events, so every voter
+ * and every replay of a journal must make the same deletion. */
 #pragma once
 
 #include "core/state/state.h"
