@@ -5,22 +5,46 @@ subdir('https')
 subdir('node')
 
 # The files that are compiled against a particular nginx, either below or by nginx's own build.
-nginx_http_names = ['https/certificate.c', 'ngx_hivemind_directives.c', 'ngx_hivemind_control_socket.c', 'ngx_hivemind_master.c',
-  'ngx_hivemind_saved_table.c', 'ngx_hivemind_core_module.c', 'ngx_hivemind_node.c', 'ngx_hivemind_stream_check.c', 'ngx_hivemind_watchdog.c',
-  'ngx_hivemind_local_items.c', 'ngx_hivemind_upstream.c', 'ngx_http_hivemind_certificates.c',
-  'ngx_http_hivemind_backend_tls.c', 'ngx_http_hivemind_cache.c', 'ngx_http_hivemind_request_loops.c', 'ngx_http_hivemind_scheme.c', 'ngx_http_hivemind_site_rules.c',
-  'ngx_http_hivemind_response_headers.c', 'ngx_http_hivemind_sites.c', 'ngx_http_hivemind_status.c', 'ngx_http_hivemind_sticky.c',
-  'ngx_http_hivemind_connection_auth.c', 'ngx_http_hivemind_outcome.c', 'ngx_http_hivemind_retry.c',
-  'ngx_http_hivemind_identity.c', 'ngx_http_hivemind_login.c', 'ngx_http_hivemind_site_options.c', 'ngx_http_hivemind_timeouts.c',
-  'ngx_http_hivemind_location.c', 'ngx_http_hivemind_upstream.c', 'ngx_http_hivemind_variables.c']
-nginx_stream_names = ['ngx_hivemind_upstream.c', 'ngx_stream_hivemind_upstream.c']
+nginx_http_names = [
+  'common/attempts.c',
+  'http/backend_tls.c',
+  'http/cache_bypass.c',
+  'http/certificate_selection.c',
+  'http/client_scheme.c',
+  'http/connection_auth.c',
+  'http/identity_headers.c',
+  'http/location_settings.c',
+  'http/outcome.c',
+  'http/retries.c',
+  'http/server_selection.c',
+  'http/site_options.c',
+  'http/site_rules.c',
+  'http/status_page.c',
+  'http/steps/login.c',
+  'http/steps/loop_detection.c',
+  'http/steps/response_protocols.c',
+  'http/sticky_sessions.c',
+  'http/timeouts.c',
+  'http/upstream.c',
+  'http/variables.c',
+  'https/certificate.c',
+  'ngx_hivemind_core_module.c',
+  'process/control_socket.c',
+  'process/directives.c',
+  'process/local_items.c',
+  'process/master.c',
+  'process/node_process.c',
+  'process/saved_table.c',
+  'process/watchdog.c',
+  'stream/hidden_clients.c',
+]
+nginx_stream_names = ['common/attempts.c', 'stream/upstream.c']
 nginx_sources = files(nginx_http_names, 'ngx_modules.c')
 stream_sources = files(nginx_stream_names, 'ngx_stream_modules.c')
 # The two module files share the table and other memory, so they have to be made from the same sources.
-nginx_build = custom_target('ngx_hivemind_build', output: 'ngx_hivemind_build.h', capture: true,
-  command: ['sh', '-c', 'echo "#define NGX_HIVEMIND_BUILD $2$1-$(export LC_ALL=C; cat "$0"/*.[ch] "$0"/*/*.[ch] | sha256sum | cut -c1-12)$2"',
-    meson.current_source_dir(), meson.project_version(), '"'],
-  depends: ngx_table_lib, depend_files: [nginx_sources, stream_sources, 'ngx_hivemind.h', 'ngx_hivemind_upstream.h'])
+nginx_build = custom_target('ngx_hivemind_build', output: 'ngx_hivemind_build.h', depfile: 'ngx_hivemind_build.d',
+  command: [files('nginx/write_build_id.sh'), '@CURRENT_SOURCE_DIR@', meson.project_version(), '@OUTPUT@', '@DEPFILE@'],
+  depends: ngx_table_lib, depend_files: [nginx_sources, stream_sources])
 nginx_sources += nginx_build
 # Hide all symbols from nginx's other modules.
 nginx_module_link = ['-Wl,--exclude-libs,ALL']

@@ -7,10 +7,10 @@
  * without the affected feature. */
 #include "core/io/os/process.h"
 #include "ngx_hivemind/config_reader/node_user.h"
-#include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_hivemind_build.h"
-#include "ngx_hivemind/ngx_hivemind_local_items.h"
-#include "ngx_hivemind/ngx_hivemind_stream_check.h"
+#include "ngx_hivemind/process/configuration.h"
+#include "ngx_hivemind/process/local_items.h"
+#include "ngx_hivemind/stream/hidden_clients.h"
 
 #include <ngx_event.h>
 

@@ -1,6 +1,6 @@
 /* The symbols that nginx looks up in a shared object: the list of modules, and their order
  * (unrestricted). */
-#include "ngx_hivemind/ngx_hivemind.h"
+#include "ngx_hivemind/process/configuration.h"
 
 extern ngx_module_t ngx_http_hivemind_module;
 

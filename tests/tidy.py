@@ -45,6 +45,9 @@ RESTORE = ["modules/roles/control/backup_restore/backup_reader.h", "modules/role
 NGINX_BELOW = CORE + [ABI, "core/conf", "core/io", "core/private_api", "core/role_support", "ngx_hivemind/config_reader",
                       "ngx_hivemind/protocol"]
 NGINX = ["ngx_hivemind/" + f for f in ("routing", "https", "node")]
+# The folders whose files use nginx's API.
+NGINX_API = ["ngx_hivemind/" + f for f in ("process", "common", "http", "stream")]
+NGINX_TOP_FILES_MAX = 10
 LAYERS = {
     "core/base": [],
     "core/wire": ["core/base"],
@@ -91,6 +94,7 @@ LAYERS = {
     "ngx_hivemind/protocol": FOUNDATION + [ABI],
     "ngx_hivemind/config_reader": [ABI, "core/base", "core/io"],
     **{layer: NGINX_BELOW + NGINX[:i] for i, layer in enumerate(NGINX)},
+    **{layer: NGINX_BELOW + NGINX + NGINX_API[:min(i, 2)] for i, layer in enumerate(NGINX_API)},  # stream/ does not use http/
     "ngx_hivemind": NGINX_BELOW,
     "modules": FOUNDATION + [ABI, "core/private_api", "core/name_registry", "core/conf", IO[0]],
     "modules/sites/files": FOUNDATION + [ABI, "core/conf", OUTPUT],
@@ -401,11 +405,13 @@ def nginx_layout(tree):
     sources = [path for path in tree.c if is_under(path, "ngx_hivemind")]
     for path in sources:
         uses_api = re.search(r"\bngx_\w+_t\b|<ngx_\w+\.h>", tree.code[path])
-        if os.path.dirname(path) != "ngx_hivemind":
+        if layer_of(path) not in ["ngx_hivemind", *NGINX_API]:
             if uses_api:
-                yield f"{path}: code that uses nginx's API belongs at the top level of ngx_hivemind"
+                yield f"{path}: code that uses nginx's API belongs in one of: {', '.join(NGINX_API)}"
         elif not uses_api:
-            yield f"{path}: does not use nginx's API; move the file to a subfolder"
+            yield f"{path}: does not use nginx's API; move the file to a lower layer, such as ngx_hivemind/routing"
+    if sum(os.path.dirname(path) == "ngx_hivemind" for path in tree.text) > NGINX_TOP_FILES_MAX:
+        yield f"ngx_hivemind: more than {NGINX_TOP_FILES_MAX} files; move a file to the folder of its subject"
     readme = tree.text.get("ngx_hivemind/README.md", "")
     if sources and not 0 < readme.count("\n") <= ADAPTER_README_LINES_MAX:
         yield f"ngx_hivemind/README.md: must have 1 to {ADAPTER_README_LINES_MAX} lines"
@@ -820,7 +826,7 @@ RULES = [
     ("adapters", "the adapters use no module and no program", adapters),
     ("build-files", "a build file compiles its own folder; a module defines no library", build_files),
     ("admin-hooks", "modules register their doctor checks and setup steps", admin_hooks),
-    ("nginx-layout", "only the top level of ngx_hivemind uses nginx's API", nginx_layout),
+    ("nginx-layout", "the nginx adapter separates the code that uses nginx's API", nginx_layout),
     ("engines", "engines do not include each other", engines),
     ("cycles", "no include cycles", cycles),
     ("calls", "a node's subsystems call only lower layers, without cycles", calls),

@@ -60,11 +60,11 @@ END
     printf "dns_plugins = {\n  'low': [],\n  'high': ['low'],\n}\n" >"$tree/modules/dns/meson.build"
     touch "$tree"/modules/dns/{low,high}/tests/meson.build "$tree/modules/dns/low/low.h"
     printf '#include "modules/dns/low/low.h"\n' >"$tree/modules/dns/high/high.h"
-    mkdir -p "$tree"/modules/commands/doctor "$tree"/ngx_hivemind
+    mkdir -p "$tree"/modules/commands/doctor "$tree"/ngx_hivemind/{process,http}
     printf "  '%s': [],\n" good doctor >"$tree/modules/meson.build"
     printf "base_sources = files('low.c')\n" >"$tree/core/base/meson.build"
     printf 'hm_doctor_run check_good;\n' >"$tree/modules/commands/doctor/doctor.h"
-    printf '#include <ngx_core.h>\n' >"$tree/ngx_hivemind/ngx_hivemind.h"
+    printf '#include <ngx_core.h>\n' | tee "$tree/ngx_hivemind/process/configuration.h" >"$tree/ngx_hivemind/http/outcome.h"
     mkdir -p "$tree"/core/programs/hivemind "$tree"/modules/roles/control
     touch "$tree/core/programs/hivemind/program.h" "$tree/modules/roles/control/commands.h"
     printf 'output = declare_dependency()\n' >"$tree/core/programs/hivemind/meson.build"
@@ -104,17 +104,19 @@ planted layers core/log/raft/up.c '#include "core/gossip/swim.h"\n'
 planted layers core/conf/up.c '#include "core/wire/high.h"\n'
 planted layers core/wire/beside.c '#include "high.h"\n'
 planted layers core/unknown/file.c 'int x;\n'
-planted layers modules/roles/good/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
+planted layers modules/roles/good/up.c '#include "ngx_hivemind/process/configuration.h"\n'
 planted layers modules/commands/lib/new/up.c '#include "modules/commands/doctor/doctor.h"\n'
 planted layers modules/commands/nginx/beside.c '#include "modules/commands/doctor/doctor.h"\n'
-planted layers ngx_hivemind/routing/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
+planted layers ngx_hivemind/routing/up.c '#include "ngx_hivemind/process/configuration.h"\n'
 planted layers core/state/view/up.c '#include "core/state/exception.h"\n'
 planted layers core/node/up.c '#include "core/programs/hivemind/program.h"\n'
 planted layers core/role_support/up.c '#include "core/programs/hivemind/program.h"\n'
 planted layers core/programs/hivemind/output/up.c '#include "core/programs/hivemind/program.h"\n'
 planted layers core/programs/lite/beside.c '#include "core/programs/hivemind/program.h"\n'
 planted layers dns_processor/protocol/up.c '#include "dns_processor/records/ldns_records.h"\n'
-planted layers ngx_hivemind/protocol/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
+planted layers ngx_hivemind/protocol/up.c '#include "ngx_hivemind/process/configuration.h"\n'
+planted layers ngx_hivemind/process/up.c '#include "ngx_hivemind/http/outcome.h"\nngx_int_t x;\n'
+planted layers ngx_hivemind/stream/beside.c '#include "ngx_hivemind/http/outcome.h"\nngx_int_t x;\n'
 planted layers modules/sites/up.c '#include "modules/roles/control/commands.h"\n'
 planted adapters dns_processor/rows.def '#include "modules/dns/low/low.h"\n'
 planted adapters dns_processor/server/generated.c '#include "modules/module_list.h"\n'

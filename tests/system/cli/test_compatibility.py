@@ -58,7 +58,7 @@ def list_configuration_keys(build):
 def list_nginx_names(build):
     """nginx cannot list a module's directives and variables, so they are read from the tables in the source code."""
     tree = ROOT if build == BUILD else build.parent
-    for source in (tree / "ngx_hivemind").glob("*.c"):
+    for source in (tree / "ngx_hivemind").rglob("*.c"):
         text = source.read_text(encoding="utf-8")
         yield from re.findall(r'ngx_string\("(hivemind\w*)"\)', text)
         yield from re.findall(r'\{"(\w+)",[^{}]* set_\w+\}', text)  # the directives in the block `hivemind`

@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import subprocess
 import tempfile
 
@@ -36,6 +37,21 @@ def configure(tree, *options, build=BUILD):
                           env={**os.environ, "HIVEMIND_BUILD": str(build)}, capture_output=True, text=True, check=False)
 
 
+def read_build_variable(name):
+    """Returns the words of a variable that meson has written for ngx_hivemind/config."""
+    return re.search(rf"^hivemind_{name}='(.*)'$", (BUILD / "ngx_hivemind/config.vars").read_text(), re.M)[1].split()
+
+
+def check_compiler_commands(output):
+    """Each file of the adapter has the hardening flags and an object file of its own, and no other file has these flags."""
+    commands = [line.split() for line in output.replace("\\\n", " ").splitlines() if " -c " in line]
+    hardening = set(read_build_variable("hardening_flags"))
+    hardened = {words[-1]: words[-2] for words in commands if hardening <= set(words)}
+    sources = {str(ADDON / name) for name in read_build_variable("http_sources") + read_build_variable("stream_sources")}
+    assert hardened.keys() == sources
+    assert len(set(hardened.values())) == len(sources)
+
+
 @pytest.mark.no_coverage
 @pytest.mark.slow
 def test_modules_serve_a_site():
@@ -48,6 +64,7 @@ def test_modules_serve_a_site():
         if nginx_version() < (1, 19, 5):  # writes the rule for a source file of both modules twice
             warnings = [line for line in warnings if "recipe for target" not in line]
         assert made.returncode == 0 and not warnings, made.stderr
+        check_compiler_commands(made.stdout)
         http, stream = sorted((tree / "objs").glob("*.so"))
         assert (http.name, stream.name) == ("ngx_hivemind.so", "ngx_stream_hivemind.so")
         assert b"SSL_CTX_set_cert_cb" in http.read_bytes(), "TLS support does not depend on --with-http_ssl_module"

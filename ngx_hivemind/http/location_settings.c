@@ -1,0 +1,59 @@
+#include "ngx_hivemind/http/location_settings.h"
+
+#include "ngx_hivemind/common/attempts.h"
+#include "ngx_hivemind/http/cache_bypass.h"
+
+void *ngx_http_hivemind_create_location(ngx_conf_t *cf)
+{
+    struct ngx_http_hivemind_location *location = ngx_pcalloc(cf->pool, sizeof *location);
+    if (location) {
+        location->implicit_default = NGX_CONF_UNSET;
+        location->site_rules = NGX_CONF_UNSET;
+    }
+    return location;
+}
+
+/* The location configuration of these modules begins with a ngx_http_upstream_conf_t. */
+static bool is_proxying_module(const ngx_module_t *module)
+{
+    static const char *const names[] = {"ngx_http_proxy_module",   "ngx_http_grpc_module",
+                                        "ngx_http_fastcgi_module", "ngx_http_uwsgi_module",
+                                        "ngx_http_scgi_module",    "ngx_http_memcached_module"};
+    return HM_FIND(names, HM_COUNT(names), name, ngx_strcmp(module->name, *name) == 0);
+}
+
+/* Returns the upstream with `hivemind` that the current block names without a variable, or NULL. */
+static const struct ngx_hivemind_upstream *find_block_upstream(const ngx_conf_t *cf)
+{
+    const ngx_http_conf_ctx_t *block = cf->ctx;
+    for (ngx_module_t **module = cf->cycle->modules; *module; module++) {
+        const ngx_http_upstream_conf_t *settings =
+            is_proxying_module(*module) ? block->loc_conf[(*module)->ctx_index] : NULL;
+        if (!settings || !settings->upstream || !settings->upstream->srv_conf) {
+            continue;
+        }
+        const struct ngx_hivemind_upstream *upstream =
+            ngx_http_conf_upstream_srv_conf(settings->upstream, ngx_http_hivemind_module);
+        if (upstream->name.data) {
+            return upstream;
+        }
+    }
+    return NULL;
+}
+
+char *ngx_http_hivemind_merge_location(ngx_conf_t *cf, void *parent, void *child)
+{
+    struct ngx_http_hivemind_location *location = child;
+    ngx_http_core_loc_conf_t *core = ngx_http_conf_get_module_loc_conf(cf, ngx_http_core_module);
+    const struct ngx_hivemind_upstream *upstream = find_block_upstream(cf);
+    if (upstream) {
+        const ngx_http_core_srv_conf_t *server =
+            ngx_http_conf_get_module_srv_conf(cf, ngx_http_core_module);
+        ngx_http_hivemind_get_server_settings(server)->uses_cluster = true;
+    }
+    location->body_bytes_max = core->client_max_body_size;
+    if (upstream && upstream->by_vhost) {
+        core->client_max_body_size = 0;
+    }
+    return ngx_http_hivemind_add_cache_condition(cf, parent, child);
+}

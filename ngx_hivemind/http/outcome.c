@@ -1,0 +1,489 @@
+#include "ngx_hivemind/http/outcome.h"
+
+#include "core/base/hash.h"
+#include "ngx_hivemind/http/steps/response_protocols.h"
+
+/* Of the responses that are faster, a busy endpoint adds only one per millisecond to the history.
+ */
+#define FAST_RESPONSE_MS 100
+/* An endpoint that has begun a response within this time is busy, not hung. */
+#define HUNG_MS 5000
+/* A response that begins after this time may have waited in the application's queue. */
+#define QUEUED_MS 500
+/* A health check notices a dead instance within this time. */
+#define UNREACHABLE_MS 10000
+/* Limits the work for a failed request if thousands of instances are failing or unlisted. */
+#define ENDPOINTS_READ_MAX 1024u
+
+static const struct {
+    const char *code;
+    ngx_int_t status;
+} reasons[] = {
+    [NGX_HIVEMIND_NO_REASON] = {"", NGX_OK},
+    [NGX_HIVEMIND_INVALID_PATH] = {"invalid_path", NGX_HTTP_BAD_REQUEST},
+    [NGX_HIVEMIND_TOO_MANY_HOSTS] = {"too_many_hosts", NGX_HTTP_BAD_REQUEST},
+    [NGX_HIVEMIND_SITE_ALLOWLIST] = {"site_allowlist", NGX_HTTP_FORBIDDEN},
+    [NGX_HIVEMIND_ROUTE_ALLOWLIST] = {"route_allowlist", NGX_HTTP_FORBIDDEN},
+    [NGX_HIVEMIND_UNKNOWN_SITE] = {"unknown_site", NGX_HTTP_NOT_FOUND},
+    [NGX_HIVEMIND_NO_INSTANCE] = {"no_instance", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_SPLIT_EXCLUDES] = {"split_excludes", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_UNKNOWN_TAG] = {"unknown_tag", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_INSTANCES_FAILED] = {"instances_failed", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_SERVICE_ALLOWLIST] = {"service_allowlist", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_REQUEST_LOOP] = {"request_loop", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_STRIP_UNSUPPORTED] = {"strip_unsupported", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_NOT_READY] = {"not_ready", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_BODY_TOO_LARGE] = {"body_too_large", NGX_HTTP_REQUEST_ENTITY_TOO_LARGE},
+    [NGX_HIVEMIND_LOGIN_REQUIRED] = {"login_required", NGX_HTTP_UNAUTHORIZED},
+    [NGX_HIVEMIND_LOGIN_DENIED] = {"login_denied", NGX_HTTP_FORBIDDEN},
+    [NGX_HIVEMIND_LOGIN_FAILED] = {"login_failed", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_LOGIN_SKIPPED] = {"login_skipped", NGX_HTTP_BAD_GATEWAY},
+};
+
+/* ---- the routing table ---- */
+
+/* What the table has for the service and the virtual host of a target. Only `has_working` depends
+ * on tags. */
+struct service_summary {
+    bool exists;
+    bool has_split;
+    bool has_healthy;
+    bool has_working; /* see has_working_endpoint */
+};
+
+static bool has_healthy_endpoint(const struct hm_endpoint_index *index, uint64_t pool_id)
+{
+    struct hm_pool pool = hm_endpoint_index_find(index, pool_id);
+    return hm_pool_run(index, pool, HM_TIER_PASSING).count ||
+           hm_pool_run(index, pool, HM_TIER_BACKUP).count;
+}
+
+static bool is_in_split(const struct hm_endpoint_index *index,
+                        const struct hm_table_endpoint *endpoint)
+{
+    for (uint32_t at = 0; at < hm_min(index->share_count, HM_SPLIT_TAGS_MAX); at++) {
+        struct hm_pool tag = hm_endpoint_index_find(index, hm_endpoint_index_share(index, at).pool);
+        if (hm_run_has(hm_pool_run(index, tag, hm_endpoint_tier(endpoint)),
+                       hm_hash_addr(&endpoint->addr))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An endpoint also works if it passes its check, and its host is suspected, but neither marked nor
+ * removed. Only this nginx may be unable to reach the host, so the cluster reports no outage. */
+static bool is_working(const struct hm_table_endpoint *endpoint)
+{
+    return endpoint->state != HM_TABLE_SUSPECT ||
+           (!endpoint->failing && !endpoint->is_unresponsive && !endpoint->removed);
+}
+
+/* If `follows_split`, ignores the endpoints that the split omits, as the cluster does when it
+ * reports an outage. Healthy endpoints beyond ENDPOINTS_READ_MAX count as working. */
+static bool has_working_endpoint(const struct hm_route *route,
+                                 const struct hm_endpoint_index *index, uint64_t pool_id,
+                                 bool follows_split)
+{
+    struct hm_pool pool = hm_endpoint_index_find(index, pool_id);
+    for (enum hm_tier tier = HM_TIER_PASSING; tier <= HM_TIER_SUSPECT; tier++) {
+        struct hm_run run = hm_pool_run(index, pool, tier);
+        if (tier != HM_TIER_SUSPECT && run.count > ENDPOINTS_READ_MAX) {
+            return true;
+        }
+        for (uint32_t at = 0; at < hm_min(run.count, ENDPOINTS_READ_MAX); at++) {
+            struct hm_table_endpoint endpoint;
+            if (hm_route_endpoint(route, hm_run_endpoint(run, at), &endpoint) &&
+                is_working(&endpoint) && (!follows_split || is_in_split(index, &endpoint))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static struct service_summary summarize_service(const struct hm_balance_target *target)
+{
+    struct hm_table_reader reading;
+    struct hm_route_key key;
+    if (!hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&target->service))) {
+        return (struct service_summary){0};
+    }
+    for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(&ngx_hivemind_table, &reading); i++) {
+        struct hm_route route;
+        struct hm_endpoint_index index;
+        struct service_summary summary = {.exists = hm_table_find(&reading, &key, &route)};
+        if (summary.exists && hm_route_open_index(&route, &index)) {
+            summary.has_split = index.share_count > 0;
+            uint64_t without_vhost = hm_endpoint_index_accepts(&index, target->traits)
+                                         ? HM_POOL_ANY_SITE
+                                         : HM_POOL_OF_TRAITS(target->traits);
+            uint64_t of_site = target->site ? target->site : HM_POOL_ALL;
+            summary.has_healthy = has_healthy_endpoint(&index, of_site) ||
+                                  has_healthy_endpoint(&index, without_vhost);
+            bool follows_split = summary.has_split && !target->tag;
+            summary.has_working =
+                has_working_endpoint(&route, &index, of_site, follows_split) ||
+                has_working_endpoint(&route, &index, without_vhost, follows_split);
+        }
+        if (hm_table_end(&reading)) {
+            return summary;
+        }
+    }
+    return (struct service_summary){0};
+}
+
+enum ngx_hivemind_reason ngx_http_hivemind_explain_no_endpoint(const struct ngx_hivemind_peer *peer,
+                                                               enum hm_status status)
+{
+    if (status == HM_UNREACHABLE) {
+        return NGX_HIVEMIND_INSTANCES_FAILED;
+    }
+    if (status != HM_NOT_FOUND) {
+        return NGX_HIVEMIND_NOT_READY;
+    }
+    struct service_summary service = summarize_service(&peer->target);
+    if (!service.exists && !hm_table_details(&ngx_hivemind_table).current) {
+        return NGX_HIVEMIND_NOT_READY;
+    }
+    if (peer->conf->by_vhost && peer->target.service.size == 0) {
+        return NGX_HIVEMIND_UNKNOWN_SITE;
+    }
+    if (service.has_healthy && peer->target.tag) {
+        return NGX_HIVEMIND_UNKNOWN_TAG;
+    }
+    return service.has_healthy && service.has_split ? NGX_HIVEMIND_SPLIT_EXCLUDES
+                                                    : NGX_HIVEMIND_NO_INSTANCE;
+}
+
+/* ---- counting ---- */
+
+/* Returns true if the name of the service comes from the routing table or from the configuration.
+ * Names that clients invent must not fill the table of counters. */
+static bool is_known_service(const struct ngx_hivemind_peer *peer)
+{
+    ngx_str_t name = peer->conf->name;
+    bool is_literal = !ngx_strlchr(name.data, name.data + name.len, '$');
+    return peer->target.service.size &&
+           (peer->conf->by_vhost || is_literal || summarize_service(&peer->target).exists);
+}
+
+static struct hm_counter_slot *find_service_slot(const struct ngx_hivemind_peer *peer)
+{
+    struct hm_counter_table *table = &ngx_hivemind_counts->services;
+    uint64_t hash =
+        peer->tries.hash ? peer->tries.hash : hm_hash_name_nocase(&peer->target.service);
+    struct hm_counter_slot *slot = hm_counter_table_find(table, hm_counter_key(hash));
+    if (slot) {
+        return slot;
+    }
+    if (!is_known_service(peer)) {
+        return &table->overflow_slot;
+    }
+    struct hm_name service = hm_name_lower(&peer->target.service);
+    return hm_counter_table_allocate(table, hm_counter_key(hash), &service, &(struct hm_addr){0},
+                                     ngx_current_msec);
+}
+
+/* Notes a request that could not connect to a working endpoint. Returns true if such requests have
+ * recurred for so long that the health checks evidently miss the fault. */
+static bool note_unreachable(struct hm_counter_slot *slot)
+{
+    if (hm_elapsed_ms(slot->unreachable_at, ngx_current_msec) > UNREACHABLE_MS) {
+        slot->unreachable_since = ngx_current_msec;
+    }
+    slot->unreachable_at = ngx_current_msec;
+    return hm_elapsed_ms(slot->unreachable_since, ngx_current_msec) >= UNREACHABLE_MS;
+}
+
+/* Returns true if a failed request has found no working instance, and an outage explains that or
+ * is likely to do so soon. */
+static bool is_unserved(const struct ngx_http_hivemind_outcome *outcome,
+                        struct hm_counter_slot *slot)
+{
+    if (!summarize_service(&outcome->peer->target).has_working) {
+        slot->unreachable_at = 0;
+        return true;
+    }
+    if (outcome->was_connected) {
+        return false;
+    }
+    bool needed_connection = !outcome->reason || outcome->reason == NGX_HIVEMIND_INSTANCES_FAILED;
+    return !needed_connection || !note_unreachable(slot);
+}
+
+/* Returns true if the client has given up while the request waited for a connection. */
+static bool is_abandoned(const struct ngx_http_hivemind_outcome *outcome)
+{
+    return !outcome->was_connected &&
+           ngx_current_msec - outcome->started_at >= HM_PAGE_OVERDUE_MS_MIN;
+}
+
+/* The cleanup handler. A request that reached no instance counts only if the service is at fault.
+ */
+static void count_outcome(void *data)
+{
+    const struct ngx_http_hivemind_outcome *outcome = data;
+    if (!outcome->peer || !ngx_hivemind_counts ||
+        outcome->reason == NGX_HIVEMIND_SERVICE_ALLOWLIST ||
+        outcome->reason == NGX_HIVEMIND_LOGIN_SKIPPED) {
+        return;
+    }
+    bool is_error = (outcome->reason || outcome->has_error_status) && !outcome->is_preview;
+    bool is_counted = outcome->was_tried || is_error;
+    if (!is_counted && !is_abandoned(outcome)) {
+        return;
+    }
+    struct hm_counter_slot *slot = find_service_slot(outcome->peer);
+    if (is_counted) {
+        struct hm_traffic_counts request = {.requests = 1, .errors = is_error};
+        if (is_error && is_unserved(outcome, slot)) {
+            request.unserved = 1;
+        } else {
+            request.first_byte_ms = outcome->first_byte_ms;
+        }
+        hm_counter_slot_add(slot, &request, ngx_current_msec);
+    }
+    if (!is_error && !outcome->is_preview &&
+        (outcome->has_hidden_error || (is_abandoned(outcome) && !is_unserved(outcome, slot)))) {
+        hm_counter_slot_add_hidden_error(slot, is_counted, ngx_current_msec - outcome->started_at,
+                                         ngx_current_msec);
+    }
+}
+
+static struct hm_counter_slot *find_endpoint_slot(const struct ngx_hivemind_peer *peer)
+{
+    return hm_endpoint_counts_find(ngx_hivemind_counts, &peer->target.service, peer->tries.hash,
+                                   &peer->tries.tried[peer->tries.count - 1], ngx_current_msec);
+}
+
+static uint64_t page_of(const struct ngx_http_hivemind_outcome *outcome)
+{
+    const ngx_http_request_t *r = outcome->r;
+    return hm_page_key(outcome->peer->tries.hash, r->method,
+                       (struct hm_bytes){r->uri.data, r->uri.len});
+}
+
+static void note_response(struct hm_counter_slot *slot, hm_ms sent_at, hm_ms response_ms)
+{
+    hm_ms began_at = sent_at + response_ms;
+    slot->responded_at = hm_max(slot->responded_at, began_at);
+    if (response_ms >= QUEUED_MS) {
+        slot->queued_at = hm_max(slot->queued_at, began_at);
+    }
+}
+
+void ngx_http_hivemind_note_response(const struct ngx_hivemind_peer *peer,
+                                     const ngx_http_upstream_state_t *state)
+{
+    hm_ms began_at = peer->since + state->header_time;
+    if (ngx_hivemind_counts && hm_elapsed_ms(began_at, ngx_current_msec) < HUNG_MS) {
+        note_response(find_endpoint_slot(peer), peer->since, state->header_time);
+    }
+}
+
+bool ngx_http_hivemind_seems_hung(const struct ngx_hivemind_peer *peer)
+{
+    if (hm_elapsed_ms(peer->since, ngx_current_msec) < HUNG_MS) {
+        return false;
+    }
+    return !ngx_hivemind_counts ||
+           hm_elapsed_ms(find_endpoint_slot(peer)->responded_at, ngx_current_msec) >= HUNG_MS;
+}
+
+/* Returns false for an attempt that the client has left before the response. */
+static bool is_error_response(const struct ngx_http_hivemind_outcome *outcome,
+                              const ngx_http_upstream_t *upstream)
+{
+    if (outcome->has_verdict && upstream->state->header_time != (ngx_msec_t)-1) {
+        return !outcome->has_verdict(upstream);
+    }
+    return upstream->state->status >= NGX_HTTP_INTERNAL_SERVER_ERROR;
+}
+
+void ngx_http_hivemind_count_attempt(struct ngx_http_hivemind_outcome *outcome,
+                                     const ngx_http_upstream_t *upstream, enum hm_try_outcome end)
+{
+    bool is_counted = end != HM_BALANCE_UNTRIED;
+    if (!ngx_hivemind_counts || !(is_counted || outcome->has_hidden_error)) {
+        return;
+    }
+    const ngx_http_upstream_state_t *state = upstream->state;
+    struct hm_counter_slot *slot = find_endpoint_slot(outcome->peer);
+    ngx_msec_t took = ngx_current_msec - outcome->peer->since;
+    bool is_error =
+        is_counted && (end != HM_BALANCE_ANSWERED || is_error_response(outcome, upstream));
+    if (is_counted) {
+        hm_endpoint_counts_add(ngx_hivemind_counts, slot, ngx_current_msec, took,
+                               ngx_min(state->header_time, took), is_error);
+    }
+    if (outcome->has_hidden_error && !is_error) {
+        hm_counter_slot_add_hidden_error(slot, is_counted, took, ngx_current_msec);
+    }
+    bool has_response = state->header_time != (ngx_msec_t)-1;
+    if (has_response && (slot->answered_at != ngx_current_msec || took >= FAST_RESPONSE_MS)) {
+        slot->answered_at = ngx_current_msec;
+        if (took < FAST_RESPONSE_MS) {
+            slot->responded_at = ngx_current_msec;
+        } else {
+            note_response(slot, outcome->peer->since, state->header_time);
+        }
+        /* A long poll, too, is refused immediately. */
+        if (state->status < NGX_HTTP_BAD_REQUEST) {
+            hm_page_times_add(&ngx_hivemind_counts->pages, page_of(outcome), state->header_time,
+                              ngx_current_msec);
+        }
+    }
+}
+
+/* ---- failures that no HTTP status shows ---- */
+
+/* Returns true if an attempt without a response has waited unusually long for its page, and the
+ * endpoint has completed no other response in that time. */
+static bool has_hung(const struct ngx_http_hivemind_outcome *outcome)
+{
+    const struct ngx_hivemind_peer *peer = outcome->peer;
+    ngx_msec_t waited = ngx_current_msec - peer->since;
+    return outcome->r->upstream->request_body_sent &&
+           hm_page_times_is_overdue(&ngx_hivemind_counts->pages, page_of(outcome), waited) &&
+           find_endpoint_slot(peer)->answered_at <= peer->since + FAST_RESPONSE_MS;
+}
+
+/* Returns true if the backend did not complete the body. A stream has no regular end, so it usually
+ * ends with a restart of the application or with an idle timeout. */
+static bool is_cut_off(const ngx_http_request_t *r, ngx_int_t result)
+{
+    const ngx_http_upstream_t *upstream = r->upstream;
+    if (result != NGX_HTTP_BAD_GATEWAY && result != NGX_HTTP_GATEWAY_TIME_OUT) {
+        return false;
+    }
+    const ngx_connection_t *connection = upstream->peer.connection;
+    bool is_idle_stream =
+        connection && connection->read->timedout && upstream->headers_in.content_length_n < 0;
+    return !is_idle_stream && !upstream->upgrade && !ngx_http_hivemind_is_event_stream(r);
+}
+
+/* Finds the outcome of the request's current upstream, which must have an outcome. */
+static struct ngx_http_hivemind_outcome *find_current_outcome(const ngx_http_request_t *r)
+{
+    for (const ngx_pool_cleanup_t *cleanup = r->pool->cleanup;; cleanup = cleanup->next) {
+        struct ngx_http_hivemind_outcome *outcome = cleanup->data;
+        if (cleanup->handler == count_outcome && outcome->r == r && outcome->peer) {
+            return outcome;
+        }
+    }
+}
+
+/* Only this handler learns how a response has ended. nginx calls it before it frees the peer. */
+static void finalize_request(ngx_http_request_t *r, ngx_int_t result)
+{
+    struct ngx_http_hivemind_outcome *outcome = find_current_outcome(r);
+    const struct ngx_hivemind_peer *peer = outcome->peer;
+    if (ngx_hivemind_counts && peer->is_in_flight && !peer->awaits_endpoint) {
+        if (r->upstream->header_sent) {
+            bool needs_body = outcome->has_verdict == NULL;
+            outcome->has_hidden_error =
+                needs_body && (is_cut_off(r, result) || ngx_http_hivemind_has_grpc_error(r));
+        } else if (r->upstream->state->header_time == (ngx_msec_t)-1) {
+            outcome->has_hidden_error = has_hung(outcome);
+        }
+    }
+    outcome->finalize_request(r, result);
+}
+
+/* ---- recording ---- */
+
+bool ngx_http_hivemind_begin_outcome(ngx_http_request_t *r,
+                                     struct ngx_http_hivemind_outcome *outcome,
+                                     const struct ngx_hivemind_peer *peer)
+{
+    ngx_pool_cleanup_t *cleanup = ngx_pool_cleanup_add(r->pool, 0);
+    if (cleanup == NULL) {
+        return false;
+    }
+    cleanup->handler = count_outcome;
+    cleanup->data = outcome;
+    outcome->r = r;
+    outcome->peer = peer;
+    outcome->started_at = ngx_current_msec;
+    if (peer) {
+        outcome->finalize_request = r->upstream->finalize_request;
+        r->upstream->finalize_request = finalize_request;
+    }
+    return true;
+}
+
+void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,
+                                      const ngx_http_upstream_t *upstream, bool has_failed)
+{
+    const ngx_http_upstream_state_t *state = upstream->state;
+    ngx_msec_t since = outcome->peer->since;
+    outcome->was_tried = true;
+    outcome->was_connected = state->connect_time != (ngx_msec_t)-1;
+    outcome->has_error_status = is_error_response(outcome, upstream);
+    outcome->reason = has_failed ? NGX_HIVEMIND_INSTANCES_FAILED : NGX_HIVEMIND_NO_REASON;
+    outcome->first_byte_ms =
+        since - outcome->started_at + ngx_min(state->header_time, ngx_current_msec - since);
+}
+
+ngx_int_t ngx_http_hivemind_refuse(ngx_http_request_t *r, enum ngx_hivemind_reason reason)
+{
+    struct ngx_http_hivemind_outcome *outcome = ngx_pcalloc(r->pool, sizeof *outcome);
+    if (outcome && ngx_http_hivemind_begin_outcome(r, outcome, NULL)) {
+        outcome->reason = reason;
+    }
+    return reasons[reason].status;
+}
+
+/* ---- variables ---- */
+
+/* The configuration decides whether an empty $hivemind_vhost leads to status 404. */
+static bool has_taken_effect(const struct ngx_http_hivemind_outcome *outcome)
+{
+    const ngx_http_request_t *r = outcome->r;
+    if (outcome->peer || outcome->reason != NGX_HIVEMIND_UNKNOWN_SITE) {
+        return true;
+    }
+    return r->err_status == NGX_HTTP_NOT_FOUND ||
+           (r->headers_out.status == NGX_HTTP_NOT_FOUND && !r->upstream);
+}
+
+/* Returns NULL if the request has no outcome. The pool's list begins with the newest entry. */
+static const struct ngx_http_hivemind_outcome *find_first_outcome(const ngx_http_request_t *r)
+{
+    const struct ngx_http_hivemind_outcome *first = NULL;
+    for (const ngx_pool_cleanup_t *cleanup = r->pool->cleanup; cleanup; cleanup = cleanup->next) {
+        if (cleanup->handler == count_outcome) {
+            const struct ngx_http_hivemind_outcome *outcome = cleanup->data;
+            if (outcome->r == r && has_taken_effect(outcome)) {
+                first = outcome;
+            }
+        }
+    }
+    return first;
+}
+
+/* An access log shows an empty value as "-". */
+static ngx_int_t set_value(ngx_http_variable_value_t *v, const char *text)
+{
+    *v = (ngx_http_variable_value_t){.len = strlen(text),
+                                     .valid = 1,
+                                     .no_cacheable = 1,
+                                     .not_found = *text == '\0',
+                                     .data = (u_char *)text};
+    return NGX_OK;
+}
+
+ngx_int_t ngx_http_hivemind_get_reason(ngx_http_request_t *r, ngx_http_variable_value_t *v,
+                                       uintptr_t data)
+{
+    const struct ngx_http_hivemind_outcome *outcome = find_first_outcome(r);
+    return set_value(v, outcome ? reasons[outcome->reason].code : "");
+}
+
+ngx_int_t ngx_http_hivemind_get_service(ngx_http_request_t *r, ngx_http_variable_value_t *v,
+                                        uintptr_t data)
+{
+    const struct ngx_http_hivemind_outcome *outcome = find_first_outcome(r);
+    return set_value(v, outcome && outcome->peer ? outcome->peer->target.service.text : "");
+}

@@ -1,0 +1,85 @@
+/* The outcome of a request: what the counters of its service record, and the values of
+ * $hivemind_reason and $hivemind_service. An outcome is a cleanup entry of the request's pool, so
+ * the outcome survives internal redirects, and is counted exactly once, also for a subrequest. */
+#pragma once
+
+#include "ngx_hivemind/common/attempts.h"
+
+#include <ngx_http.h>
+
+#pragma GCC visibility push(hidden)
+
+/* Why Hivemind itself answers a request. docs/how-to/troubleshooting.md lists the codes. */
+enum ngx_hivemind_reason {
+    NGX_HIVEMIND_NO_REASON,
+    NGX_HIVEMIND_INVALID_PATH,
+    NGX_HIVEMIND_TOO_MANY_HOSTS,
+    NGX_HIVEMIND_SITE_ALLOWLIST,
+    NGX_HIVEMIND_ROUTE_ALLOWLIST,
+    NGX_HIVEMIND_UNKNOWN_SITE,
+    NGX_HIVEMIND_NO_INSTANCE,
+    NGX_HIVEMIND_SPLIT_EXCLUDES,
+    NGX_HIVEMIND_UNKNOWN_TAG,
+    NGX_HIVEMIND_INSTANCES_FAILED,
+    NGX_HIVEMIND_SERVICE_ALLOWLIST,
+    NGX_HIVEMIND_REQUEST_LOOP,
+    NGX_HIVEMIND_STRIP_UNSUPPORTED,
+    NGX_HIVEMIND_NOT_READY,
+    NGX_HIVEMIND_BODY_TOO_LARGE,
+    NGX_HIVEMIND_LOGIN_REQUIRED,
+    NGX_HIVEMIND_LOGIN_DENIED,
+    NGX_HIVEMIND_LOGIN_FAILED,
+    NGX_HIVEMIND_LOGIN_SKIPPED,
+};
+
+struct ngx_http_hivemind_outcome {
+    const ngx_http_request_t *r;
+    const struct ngx_hivemind_peer *peer; /* NULL: the request was refused before any upstream */
+    enum ngx_hivemind_reason reason;
+    bool is_preview;       /* a variable has selected a tag */
+    bool was_connected;    /* the last attempt has established its connection */
+    bool was_tried;        /* an attempt to reach an instance has ended */
+    bool has_error_status; /* the last attempt returned a 5xx status, or no verdict */
+    bool has_hidden_error; /* the last attempt failed although no HTTP status shows that */
+    /* Only for the check of a login: decides whether an answer is an error. */
+    bool (*has_verdict)(const ngx_http_upstream_t *upstream);
+    /* The handler of the proxying module, which this module wraps. */
+    void (*finalize_request)(ngx_http_request_t *r, ngx_int_t result);
+    ngx_msec_t started_at;
+    ngx_msec_t
+        first_byte_ms; /* from `started_at` to the last attempt's first byte, or to its end */
+};
+
+/* Registers a zeroed outcome. Both `outcome` and `peer` must be in the request's pool. Returns
+ * false if memory is exhausted. */
+bool ngx_http_hivemind_begin_outcome(ngx_http_request_t *r,
+                                     struct ngx_http_hivemind_outcome *outcome,
+                                     const struct ngx_hivemind_peer *peer);
+/* Records the end of an attempt. `has_failed` is true if nginx discards the attempt as a failure.
+ */
+void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,
+                                      const ngx_http_upstream_t *upstream, bool has_failed);
+/* Counts an attempt for its endpoint. Call before ngx_hivemind_end_try. */
+void ngx_http_hivemind_count_attempt(struct ngx_http_hivemind_outcome *outcome,
+                                     const ngx_http_upstream_t *upstream, enum hm_try_outcome end);
+/* Tells all workers that the endpoint has begun the response of an attempt that is still in flight.
+ * ngx_http_hivemind_count_attempt does the same for an attempt that has ended. */
+void ngx_http_hivemind_note_response(const struct ngx_hivemind_peer *peer,
+                                     const ngx_http_upstream_state_t *state);
+/* Returns true if the attempt in flight has lasted 5 s, and its endpoint has begun no response for
+ * any worker in the last 5 s. */
+bool ngx_http_hivemind_seems_hung(const struct ngx_hivemind_peer *peer);
+/* Returns the reason for an error of ngx_hivemind_choose. */
+enum ngx_hivemind_reason ngx_http_hivemind_explain_no_endpoint(const struct ngx_hivemind_peer *peer,
+                                                               enum hm_status status);
+/* Records why a request is refused before it reaches an upstream, and returns the HTTP status. */
+ngx_int_t ngx_http_hivemind_refuse(ngx_http_request_t *r, enum ngx_hivemind_reason reason);
+
+/* The handlers of $hivemind_reason and $hivemind_service. If `error_page` has given a request
+ * several outcomes, they describe the first outcome. */
+ngx_int_t ngx_http_hivemind_get_reason(ngx_http_request_t *r, ngx_http_variable_value_t *v,
+                                       uintptr_t data);
+ngx_int_t ngx_http_hivemind_get_service(ngx_http_request_t *r, ngx_http_variable_value_t *v,
+                                        uintptr_t data);
+
+#pragma GCC visibility pop

@@ -1,0 +1,211 @@
+#include "ngx_hivemind/process/local_items.h"
+
+#include "core/base/utf8.h"
+#include "ngx_hivemind/config_reader/config_tree.h"
+#include "ngx_hivemind/config_reader/hiding_servers.h"
+#include "ngx_hivemind/protocol/local_config.h"
+
+#include <inttypes.h>
+
+/* Returns the first directive with this name and at least one argument, or NULL. */
+static const struct hm_nginx_directive *find_directive(const struct hm_nginx_directive *first,
+                                                       const char *name)
+{
+    EACH_DIRECTIVE(first, directive) {
+        if (directive->word_count > 1 && strcmp(directive->words[0], name) == 0) {
+            return directive;
+        }
+    }
+    return NULL;
+}
+
+/* Adds a directive and its block to a checksum. Ignores `listen`, which may contain the machine's
+ * address. */
+static uint64_t add_to_checksum(uint64_t checksum, const struct hm_nginx_directive *directive)
+{
+    if (strcmp(directive->words[0], "listen") == 0) {
+        return checksum;
+    }
+    HM_EACH(directive->words, directive->word_count, word) {
+        checksum = hm_hash(checksum, hm_bytes_of_text(*word));
+    }
+    EACH_DIRECTIVE(directive->children, child) {
+        checksum = add_to_checksum(checksum, child);
+    }
+    return checksum;
+}
+
+/* Returns the checksum of the directives in a list that come from one file. */
+static uint64_t checksum_file(const struct hm_nginx_directive *first, const char *file)
+{
+    uint64_t checksum = 0;
+    EACH_DIRECTIVE(first, directive) {
+        if (strcmp(directive->file, file) == 0) {
+            checksum = add_to_checksum(checksum, directive);
+        }
+    }
+    return checksum;
+}
+
+static bool has_item(const struct hm_buf *items, struct hm_bytes description)
+{
+    struct hm_bytes rest = hm_buf_view(items);
+    struct hm_local_item item;
+    while (hm_local_config_next(&rest, &item)) {
+        if (hm_bytes_equal(item.description, description)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Appends an item, unless the list already has the item or is full. */
+static void add_item(struct hm_buf *items, struct hm_buf *description, const char *file,
+                     uint64_t checksum)
+{
+    HM_LOCAL(hm_buf, line);
+    hm_utf8_make_plain(description->data, description->size);
+    hm_buf_printf(&line, "%.*s\t%s\t%016" PRIx64 "\n", HM_TEXT(*description), file, checksum);
+    if (items->size + line.size <= HM_LOCAL_CONFIG_BYTES_MAX &&
+        !has_item(items, hm_buf_view(description))) {
+        hm_buf_append(items, line.data, line.size);
+    }
+}
+
+/* ---- stream ---- */
+
+static const struct hm_nginx_directive *find_upstream(const struct hm_nginx_directive *stream,
+                                                      const char *name)
+{
+    const struct hm_nginx_directive *upstream = find_directive(stream, "upstream");
+    while (upstream && strcasecmp(upstream->words[1], name) != 0) {
+        upstream = find_directive(upstream->next, "upstream");
+    }
+    return upstream;
+}
+
+/* Adds an item for each port of a server that proxies to the cluster. A target with variables may
+ * select such an upstream. */
+static void add_stream_server(struct hm_buf *items, const struct hm_nginx_directive *stream,
+                              const struct hm_nginx_directive *server)
+{
+    const struct hm_nginx_directive *pass = find_directive(server->children, "proxy_pass");
+    const struct hm_nginx_directive *upstream = pass ? find_upstream(stream, pass->words[1]) : NULL;
+    const struct hm_nginx_directive *target = NULL;
+    if (upstream) {
+        target = find_directive(upstream->children, "hivemind");
+    } else if (pass && strchr(pass->words[1], '$')) {
+        target = pass;
+    }
+    if (target == NULL) {
+        return;
+    }
+    uint64_t checksum = add_to_checksum(upstream ? add_to_checksum(0, upstream) : 0, server);
+    for (const struct hm_nginx_directive *listen = find_directive(server->children, "listen");
+         listen; listen = find_directive(listen->next, "listen")) {
+        HM_LOCAL(hm_buf, description);
+        const char *colon = strrchr(listen->words[1], ':');
+        bool is_udp = HM_FIND(listen->words, listen->word_count, word, strcmp(*word, "udp") == 0);
+        hm_buf_printf(&description, "the stream server on %s port %s for %s",
+                      is_udp ? "UDP" : "TCP", colon ? colon + 1 : listen->words[1],
+                      target->words[1]);
+        add_item(items, &description, server->file, checksum);
+    }
+}
+
+/* ---- http ---- */
+
+/* Adds an item for each file of the include directory in a list of directives. */
+static void add_included_files(struct hm_buf *items, const struct hm_nginx_directive *first)
+{
+    const char *previous = "";
+    EACH_DIRECTIVE(first, directive) {
+        const char *name = strstr(directive->file, HM_NGINX_INCLUDE_DIRECTORY);
+        if (name == NULL) {
+            add_included_files(items, directive->children);
+        } else if (strcmp(directive->file, previous) != 0) {
+            HM_LOCAL(hm_buf, description);
+            previous = directive->file;
+            hm_buf_printf(&description, "the file %s", name + 1);
+            add_item(items, &description, previous, checksum_file(directive, previous));
+        }
+    }
+}
+
+static bool uses_snippet(const struct hm_nginx_directive *server)
+{
+    EACH_DIRECTIVE(server->children, directive) {
+        if (strstr(directive->file, HM_NGINX_SNIPPET)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add_http_server(struct hm_buf *items, const struct hm_nginx_directive *server)
+{
+    const struct hm_nginx_directive *names = find_directive(server->children, "server_name");
+    add_included_files(items, server->children);
+    if (names && uses_snippet(server)) {
+        HM_LOCAL(hm_buf, description);
+        hm_buf_printf(&description, "the server block for %s", names->words[1]);
+        add_item(items, &description, server->file, checksum_file(server->children, server->file));
+    }
+}
+
+/* Returns true if the block has a directive with this name and argument. */
+static bool has_argument(const struct hm_nginx_directive *block, const char *name,
+                         const char *argument)
+{
+    EACH_DIRECTIVE(block->children, child) {
+        if (strcmp(child->words[0], name) == 0 &&
+            HM_FIND(child->words, child->word_count, word, strcmp(*word, argument) == 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Another server may be meant for one site without a login, and is therefore not reported. */
+static void note_missing_login_location(struct hm_buf *items, const struct hm_nginx_directive *http)
+{
+    EACH_DIRECTIVE(http, server) {
+        bool serves_sites =
+            has_argument(server, "server_name", "hivemind.sites") || uses_snippet(server);
+        if (serves_sites && !has_argument(server, "location", HM_NGINX_LOGIN_LOCATION)) {
+            hm_buf_printf(items, HM_LOCAL_CONFIG_NO_LOGIN " %s:%u", server->file, server->line);
+            hm_utf8_make_plain(items->data, items->size);
+            hm_buf_append_text(items, "\n");
+            return;
+        }
+    }
+}
+
+static ngx_str_t copy_to_pool(ngx_pool_t *pool, const struct hm_buf *text)
+{
+    u_char *copy = text->size ? ngx_pstrdup(pool, &(ngx_str_t){text->size, text->data}) : NULL;
+    return (ngx_str_t){copy ? text->size : 0, copy};
+}
+
+ngx_str_t ngx_hivemind_list_local_items(ngx_cycle_t *cycle, ngx_str_t *hiding_servers)
+{
+    HM_LOCAL(hm_buf, servers);
+    HM_LOCAL(hm_buf, items);
+    HM_LOCAL(hm_nginx_config, config);
+    hm_nginx_config_read((const char *)cycle->conf_file.data, &config);
+    note_missing_login_location(&items, hm_nginx_find_block(&config, "http"));
+    const struct hm_nginx_directive *stream = hm_nginx_find_block(&config, "stream");
+    EACH_DIRECTIVE(stream, server) {
+        if (strcmp(server->words[0], "server") == 0) {
+            add_stream_server(&items, stream, server);
+        }
+    }
+    EACH_DIRECTIVE(hm_nginx_find_block(&config, "http"), server) {
+        if (strcmp(server->words[0], "server") == 0) {
+            add_http_server(&items, server);
+        }
+    }
+    hm_hiding_servers_list(&config, HM_NGINX_ZONE_PATTERN, &servers);
+    *hiding_servers = copy_to_pool(cycle->pool, &servers);
+    return copy_to_pool(cycle->pool, &items);
+}
