@@ -2,6 +2,7 @@
  * container labels. Access to a container engine's socket is equivalent to root, so this runs
  * outside the node. It sends only three fixed requests to the engine, and always sends the
  * complete list to the node. */
+#include "core/base/http_status_line.h"
 #include "modules/extensions/containers/container_services.h"
 #include <hivemind/system.h>
 
@@ -283,9 +284,9 @@ static json_t *request_json(struct reader *reader, const char *id, const char *w
     hm_close(fd);
     const char *text = hm_buf_text(&answer);
     const char *body = strstr(text, "\r\n\r\n");
-    *http_status = 0;
+    *http_status = !is_open && body ? hm_http_parse_status(hm_buf_view(&answer)) : 0;
     reader->list_ms = PROBE_MS; /* Podman has no event for the start of a stop */
-    if (!is_open && body && sscanf(text, "HTTP/1.%*u %u", http_status) == 1) {
+    if (*http_status) {
         reader->list_ms = memmem(text, (size_t)(body - text), "Libpod", 6) ? PROBE_MS : LIST_MS;
     }
     json_t *json = *http_status && answer.size < limit ? json_loads(body, 0, NULL) : NULL;

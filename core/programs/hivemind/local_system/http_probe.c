@@ -1,9 +1,8 @@
 #include "core/programs/hivemind/local_system/http_probe.h"
+#include "core/base/http_status_line.h"
 #include "core/io/os/socket.h"
 
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/time.h>
 #include <unistd.h>
@@ -15,15 +14,13 @@
 
 bool hm_http_probe_read_reply(struct hm_bytes reply, struct hm_http_reply *out)
 {
-    char line[16];
-    char code[4];
-    snprintf(line, sizeof line, "%.*s", HM_TEXT(reply));
-    if (sscanf(line, "HTTP/1.%*1[0-9] %3[0-9]", code) != 1 || strlen(code) != 3) {
+    uint16_t code = hm_http_parse_status(reply);
+    if (code == 0) {
         return false;
     }
-    *out = (struct hm_http_reply){(uint16_t)strtoul(code, NULL, 10),
-                                  memmem(reply.data, reply.size, JSON, sizeof JSON - 1) != NULL,
-                                  memmem(reply.data, reply.size, LOOP, sizeof LOOP - 1) != NULL};
+    *out =
+        (struct hm_http_reply){code, memmem(reply.data, reply.size, JSON, sizeof JSON - 1) != NULL,
+                               memmem(reply.data, reply.size, LOOP, sizeof LOOP - 1) != NULL};
     return true;
 }
 

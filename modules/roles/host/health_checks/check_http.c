@@ -1,27 +1,13 @@
 #include "modules/roles/host/health_checks/check_http.h"
 
-#include <stdio.h>
+#include "core/base/http_status_line.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
-/* The length of a status line up to the status code and its delimiter. */
-#define STATUS_BYTES 13u
-
 #define CONTENT_LENGTH    "Content-Length:"
 #define TRANSFER_ENCODING "Transfer-Encoding:"
-
-/* Reads "HTTP/1.", a digit, a space, three digits, and what ends them. */
-static bool read_status(struct hm_http_answer *answer)
-{
-    char digits[4] = "";
-    char end[2];
-    bool is_valid =
-        sscanf(answer->line, "HTTP/1.%*1[0-9]%*1[ ]%3[0-9]%1[ \r\n]", digits, end) == 2 &&
-        strlen(digits) == 3 && digits[0] != '0';
-    answer->status = is_valid ? (uint16_t)strtoul(digits, NULL, 10) : 0;
-    return is_valid;
-}
 
 /* Reads the current line if it is a field that determines the size of the body. */
 static void read_field(struct hm_http_answer *answer)
@@ -42,8 +28,12 @@ static enum hm_http_progress read_byte(struct hm_http_answer *answer, char byte)
     if (answer->size < HM_HTTP_LINE_BYTES) {
         answer->line[answer->size++] = byte;
     }
-    if (!answer->status && (byte == '\n' || answer->size == STATUS_BYTES) && !read_status(answer)) {
-        return HM_HTTP_BAD;
+    if (!answer->status && (byte == '\n' || answer->size == HM_HTTP_STATUS_BYTES)) {
+        answer->status =
+            hm_http_parse_status((struct hm_bytes){(uint8_t *)answer->line, answer->size});
+        if (!answer->status) {
+            return HM_HTTP_BAD;
+        }
     }
     if (answer->line[0] == '\r' && answer->size == 2 && byte != '\n') {
         return HM_HTTP_BAD;

@@ -512,5 +512,6 @@ TEST(parses_http_replies)
     assert_false(hm_http_probe_read_reply(TEXT("SSH-2.0-OpenSSH"), &reply));
     assert_false(hm_http_probe_read_reply(TEXT("HTTP/1.1 -21 OK\r\n\r\n"), &reply));
     assert_false(hm_http_probe_read_reply(TEXT("HTTP/1.1 20 OK\r\n\r\n"), &reply));
+    assert_false(hm_http_probe_read_reply(TEXT("HTTP/1.1 2000 OK\r\n\r\n"), &reply));
     assert_false(hm_http_probe_read_reply(TEXT(""), &reply));
 }
