@@ -1,8 +1,8 @@
 #include "core/service/request_path.h"
 
+#include "core/base/percent_encoding.h"
 #include "core/service/tags.h"
 
-#include <ctype.h>
 #include <locale.h>
 #include <string.h>
 #include <strings.h>
@@ -13,20 +13,6 @@
 #define SCRIPT_SUFFIX       ".php"
 
 /* ---- characters ---- */
-
-static int parse_hex_digit(uint8_t digit)
-{
-    return digit <= '9' ? digit - '0' : (digit | 0x20) - 'a' + 10;
-}
-
-/* Returns the byte that the three characters at `text` encode as %XX, or -1. */
-static int parse_escape(const uint8_t *text)
-{
-    if (text[0] != '%' || !isxdigit(text[1]) || !isxdigit(text[2])) {
-        return -1;
-    }
-    return parse_hex_digit(text[1]) * 16 + parse_hex_digit(text[2]);
-}
 
 /* Reads the character at `*offset`, and advances the offset. Like a lenient backend, accepts
  * overlong UTF-8, and reads other invalid bytes as Latin-1. */
@@ -93,7 +79,7 @@ static struct hm_bytes decode_path(struct hm_bytes text, uint8_t *buffer)
     for (size_t i = 0; i < text.size; i++) {
         int byte;
         buffer[size++] = text.data[i];
-        while (size >= 3 && (byte = parse_escape(buffer + size - 3)) >= 0) {
+        while (size >= 3 && (byte = hm_percent_decode(buffer + size - 3, 3)) >= 0) {
             size -= 2;
             buffer[size - 1] = byte == '/' ? AMBIGUOUS_SEPARATOR : (uint8_t)byte;
         }
@@ -245,7 +231,7 @@ bool hm_request_path_must_match(const struct hm_request_path *path, struct hm_by
         uint8_t byte = prefix.data[i];
         if (offset < text.size && text.data[offset] == byte) {
             offset++;
-        } else if (offset + 3 <= text.size && parse_escape(text.data + offset) == byte &&
+        } else if (hm_percent_decode(text.data + offset, text.size - offset) == byte &&
                    needs_escape(byte)) {
             offset += 3;
         } else {

@@ -1,9 +1,10 @@
 #include "ngx_hivemind/routing/prefix_removal.h"
 
+#include "core/base/percent_encoding.h"
+
 #include <hivemind/base.h>
 
 #include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -13,11 +14,9 @@
 static bool consume_character(struct hm_bytes *path, uint8_t expected)
 {
     const uint8_t *text = path->data;
-    bool is_encoded = path->size >= 3 && text[0] == '%' && isxdigit(text[1]) && isxdigit(text[2]);
-    size_t size = is_encoded ? 3 : 1;
-    if (path->size == 0 ||
-        expected !=
-            (is_encoded ? strtoul((char[]){(char)text[1], (char)text[2], 0}, NULL, 16) : text[0])) {
+    int decoded = hm_percent_decode(text, path->size);
+    size_t size = decoded >= 0 ? 3 : 1;
+    if (path->size == 0 || expected != (decoded >= 0 ? decoded : text[0])) {
         return false;
     }
     *path = (struct hm_bytes){text + size, path->size - size};

@@ -1,9 +1,8 @@
 #include "modules/roles/http/request_target.h"
 
+#include "core/base/percent_encoding.h"
 #include "core/base/utf8.h"
 
-#include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* The kind of a target part. A remark is free text, such as the output of a command. */
@@ -17,15 +16,14 @@ static const char *percent_decode(const char *text, size_t size, enum part part,
     char *out = hm_arena_alloc(arena, size + 1, 1);
     size_t count = 0;
     for (size_t i = 0; i < size; i++) {
-        bool is_escape = text[i] == '%';
-        if (is_escape && (i + 2 >= size || !isxdigit((unsigned char)text[i + 1]) ||
-                          !isxdigit((unsigned char)text[i + 2]))) {
+        int decoded = hm_percent_decode(text + i, size - i);
+        if (text[i] == '%' && decoded < 0) {
             hm_buf_append_text(why, "invalid percent-encoding in the URL: % must precede two "
                                     "hexadecimal digits; write %25 for a percent sign");
             return NULL;
         }
-        if (is_escape) {
-            out[count++] = (char)strtoul((char[]){text[i + 1], text[i + 2], '\0'}, NULL, 16);
+        if (decoded >= 0) {
+            out[count++] = (char)decoded;
             i += 2;
         } else {
             out[count++] = part != PATH && text[i] == '+' ? ' ' : text[i];

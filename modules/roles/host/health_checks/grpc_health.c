@@ -1,7 +1,8 @@
 #include "modules/roles/host/health_checks/grpc_health.h"
 
+#include "core/base/percent_encoding.h"
+
 #include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* A message is preceded by a compression flag and by its size in four big-endian bytes. */
@@ -134,10 +135,9 @@ static void append_server_text(struct hm_buf *why, const struct hm_buf *text)
     size_t end = why->size + QUOTED_BYTES_MAX;
     for (size_t at = 0; at < text->size && why->size < end; at++) {
         uint8_t byte = text->data[at];
-        if (byte == '%' && text->size - at > 2 && isxdigit(text->data[at + 1]) &&
-            isxdigit(text->data[at + 2])) {
-            const char digits[] = {(char)text->data[at + 1], (char)text->data[at + 2], '\0'};
-            byte = (uint8_t)strtoul(digits, NULL, 16);
+        int decoded = hm_percent_decode(text->data + at, text->size - at);
+        if (decoded >= 0) {
+            byte = (uint8_t)decoded;
             at += 2;
         }
         bool is_safe = byte >= ' ' && byte <= '~' && byte != '"' && byte != '\\';
