@@ -5,8 +5,14 @@ subdir('https')
 subdir('node')
 
 # The files that are compiled against a particular nginx, either below or by nginx's own build.
-nginx_http_names = [
+nginx_both_names = [
   'common/attempts.c',
+  'common/unresponsive_endpoints.c',
+  'common/upstream_directive.c',
+]
+nginx_http_names = nginx_both_names + [
+  'common/client_addresses.c',
+  'common/site_lookup.c',
   'http/backend_tls.c',
   'http/cache_bypass.c',
   'http/certificate_selection.c',
@@ -29,22 +35,29 @@ nginx_http_names = [
   'http/variables.c',
   'https/certificate.c',
   'ngx_hivemind_core_module.c',
+  'process/configuration.c',
   'process/control_socket.c',
   'process/directives.c',
+  'process/listening_sockets.c',
   'process/local_items.c',
   'process/master.c',
   'process/node_process.c',
   'process/saved_table.c',
+  'process/shared_memory.c',
   'process/watchdog.c',
+  'stream/access.c',
   'stream/hidden_clients.c',
 ]
-nginx_stream_names = ['common/attempts.c', 'stream/upstream.c']
+nginx_stream_names = nginx_both_names + [
+  'stream/module.c',
+  'stream/upstream.c',
+]
 nginx_sources = files(nginx_http_names, 'ngx_modules.c')
 stream_sources = files(nginx_stream_names, 'ngx_stream_modules.c')
 # The two module files share the table and other memory, so they have to be made from the same sources.
 nginx_build = custom_target('ngx_hivemind_build', output: 'ngx_hivemind_build.h', depfile: 'ngx_hivemind_build.d',
   command: [files('nginx/write_build_id.sh'), '@CURRENT_SOURCE_DIR@', meson.project_version(), '@OUTPUT@', '@DEPFILE@'],
-  depends: ngx_table_lib, depend_files: [nginx_sources, stream_sources])
+  depend_files: [nginx_sources, stream_sources])
 nginx_sources += nginx_build
 # Hide all symbols from nginx's other modules.
 nginx_module_link = ['-Wl,--exclude-libs,ALL']

@@ -9,19 +9,19 @@
 #include "ngx_hivemind/config_reader/node_user.h"
 #include "ngx_hivemind/ngx_hivemind_build.h"
 #include "ngx_hivemind/process/configuration.h"
+#include "ngx_hivemind/process/control_socket.h"
+#include "ngx_hivemind/process/directives.h"
+#include "ngx_hivemind/process/listening_sockets.h"
 #include "ngx_hivemind/process/local_items.h"
+#include "ngx_hivemind/process/master.h"
+#include "ngx_hivemind/process/saved_table.h"
+#include "ngx_hivemind/process/shared_memory.h"
 #include "ngx_hivemind/stream/hidden_clients.h"
 
 #include <ngx_event.h>
 
-#include <sys/mman.h>
-
 /* ngx_stream_hivemind.so checks that both files come from the same build. */
 const char ngx_hivemind_build[] = NGX_HIVEMIND_BUILD;
-
-struct hm_table ngx_hivemind_table = {.fd = -1};
-struct hm_table ngx_hivemind_certificates = {.fd = -1};
-struct hm_endpoint_counts *ngx_hivemind_counts;
 
 /* Called at the end of a cycle: in the master after a reload, and in every process when it
  * exits. */
@@ -92,39 +92,6 @@ static char *init_conf(ngx_cycle_t *cycle, void *data)
     return NGX_CONF_OK;
 }
 
-struct ngx_hivemind_conf *ngx_hivemind_conf_of(ngx_cycle_t *cycle)
-{
-    return (struct ngx_hivemind_conf *)ngx_get_conf(cycle->conf_ctx, ngx_hivemind_module);
-}
-
-void ngx_hivemind_need_block(ngx_conf_t *cf)
-{
-    struct ngx_hivemind_conf *conf = ngx_hivemind_conf_of(cf->cycle);
-    if (conf->used_file == NULL) {
-        conf->used_file = cf->conf_file->file.name.data;
-        conf->used_line = cf->conf_file->line;
-    }
-}
-
-/* Creates the shared memory in which all workers of this master count requests. */
-static void make_counts(ngx_cycle_t *cycle)
-{
-    if (ngx_hivemind_counts) {
-        return;
-    }
-    void *memory = mmap(NULL, sizeof *ngx_hivemind_counts, PROT_READ | PROT_WRITE,
-                        MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (memory == MAP_FAILED) {
-        ngx_log_error(
-            NGX_LOG_WARN, cycle->log, ngx_errno,
-            "hivemind: cannot allocate shared memory for request counters: \"hivemind_status\" "
-            "reports no counts, and each worker detects failed instances separately");
-    } else {
-        ngx_hivemind_counts = memory;
-        hm_endpoint_counts_sample(ngx_hivemind_counts, ngx_current_msec);
-    }
-}
-
 /* Logs why the node shares the worker user. Logs nothing if workers run as root, as in `hivemind
  * dev`, because a dedicated user would give no protection. */
 static void report_shared_user(ngx_cycle_t *cycle, const struct ngx_hivemind_conf *conf,
@@ -180,7 +147,7 @@ static ngx_int_t init_module(ngx_cycle_t *cycle)
     }
     ngx_hivemind_make_tables(cycle, conf);
     conf->local_items = ngx_hivemind_list_local_items(cycle, &conf->hiding_servers);
-    make_counts(cycle);
+    ngx_hivemind_make_counts(cycle);
     share_no_port(cycle);
     if (core->master) {
         report_shared_user(cycle, conf, core->user);
@@ -202,13 +169,6 @@ static ngx_int_t init_process(ngx_cycle_t *cycle)
         hm_process_hide_memory();
     }
     return NGX_OK;
-}
-
-void ngx_hivemind_refuse(ngx_connection_t *connection)
-{
-    ngx_pool_t *pool = connection->pool;
-    ngx_close_connection(connection);
-    ngx_destroy_pool(pool);
 }
 
 static ngx_command_t commands[] = {

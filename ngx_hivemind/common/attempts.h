@@ -1,56 +1,16 @@
-/* Code shared by HTTP and stream upstreams: the `hivemind` directive and request attempts. A TCP
- * or UDP session is treated as a request. Each of the two shared objects has a separate copy of
- * this code, and therefore a separate list of in-flight requests. */
+/* The attempts of an HTTP request or a stream session to reach an endpoint. A TCP or UDP session is
+ * treated as a request. Each of the two shared objects has a separate copy of this code, and
+ * therefore a separate list of in-flight requests. */
 #pragma once
 
-#include "ngx_hivemind/process/configuration.h"
+#include "ngx_hivemind/common/upstream_directive.h"
 #include "ngx_hivemind/routing/load_balancer.h"
-#include "ngx_hivemind/routing/site_rules.h"
 
+#include <ngx_config.h>
+#include <ngx_core.h>
 #include <ngx_event_connect.h>
 
-/* These three symbols are defined only in ngx_hivemind.so. They are weak so that the stream
- * module can load next to a mismatched build and report the mismatch. */
-extern const char ngx_hivemind_build[] __attribute__((weak));
-/* Looks up a virtual host in the table. The result is valid until the next call. */
-__attribute__((weak)) const struct hm_site *ngx_hivemind_find_site(ngx_str_t name);
-/* The equivalent of ngx_http_hivemind_check_target for a stream client, which passes no login. */
-__attribute__((weak)) bool ngx_hivemind_may_connect(const ngx_connection_t *c,
-                                                    const struct hm_balance_target *target,
-                                                    ngx_str_t name);
-
 #pragma GCC visibility push(hidden)
-
-/* upstream { hivemind service=NAME; } or vhost=NAME */
-struct ngx_hivemind_upstream {
-    /* Service or virtual host name, which may have variables; data is NULL if the upstream has
-     * no such directive. */
-    ngx_str_t name;
-    bool by_vhost;
-    /* The values of tag= and hash=, which may have variables; data is NULL if absent. */
-    ngx_str_t tag;
-    ngx_str_t hash;
-    /* close=failing: close connections to endpoints that have failed or were deregistered. */
-    bool closes_failing;
-    ngx_uint_t max_fails;
-    ngx_msec_t fail_timeout;
-    ngx_msec_t wait;
-};
-
-/* The address of a placeholder server that is marked down, because nginx rejects empty
- * upstreams. */
-extern ngx_addr_t ngx_hivemind_placeholder_addr;
-
-/* Parses the directive's first argument. `has_method` is true if another balancing method
- * precedes the directive. Returns NGX_CONF_OK or an error, like a directive handler. */
-char *ngx_hivemind_set_upstream(ngx_conf_t *cf, struct ngx_hivemind_upstream *upstream,
-                                bool has_method);
-/* Parses an argument that consists of `name`, including its equals sign, and a time. Returns false
- * for any other argument. */
-bool ngx_hivemind_read_time(ngx_str_t argument, const char *name, ngx_msec_t *out);
-/* Parses max_fails=, fail_timeout=, wait=, close=, tag= or hash=. The first two apply to every
- * endpoint, as in nginx's "server" directive. Returns false for any other argument. */
-bool ngx_hivemind_set_parameter(struct ngx_hivemind_upstream *upstream, ngx_str_t argument);
 
 /* Sets `target` from `value`, the upstream's name evaluated for this request. Returns false,
  * with an empty service, if the virtual host is unknown or the service name is invalid. */
@@ -60,6 +20,9 @@ bool ngx_hivemind_set_target(const struct ngx_hivemind_upstream *upstream, ngx_s
 /* Sets the target's tag and hash key from the values of tag= and hash= for this request. An empty
  * value has no effect. */
 void ngx_hivemind_set_selection(ngx_str_t tag, ngx_str_t hash, struct hm_balance_target *target);
+
+/* Interval at which a worker checks the requests that have been in flight for longer than this. */
+#define NGX_HIVEMIND_WATCH_MS 500
 
 /* Takes the place of a site's id for a route from another service. No site or pool has this id. */
 #define NGX_HIVEMIND_ROUTED_SITE 6u
@@ -116,12 +79,5 @@ enum hm_try_outcome ngx_hivemind_classify_connect_failure(const struct ngx_hivem
 
 /* Returns true if a pending connection attempt is taking too long. */
 bool ngx_hivemind_is_late(const struct ngx_hivemind_peer *peer);
-
-/* Aborts an attempt, as nginx's own timeout would, if its endpoint was removed and the machine is
- * silent, or if close=failing or close=unresponsive applies. If the silent machine is only marked,
- * the attempt must also be unconnected or repeatable. `proxy_next_upstream` then decides whether to
- * retry. Suspicion alone never aborts an attempt. `reads` is true if nginx is waiting for the
- * response. */
-void ngx_hivemind_check_attempt(struct ngx_hivemind_peer *peer, bool is_connected, bool reads);
 
 #pragma GCC visibility pop

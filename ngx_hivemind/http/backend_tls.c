@@ -1,6 +1,7 @@
 #include "ngx_hivemind/http/backend_tls.h"
 
 #include "ngx_hivemind/http/location_settings.h"
+#include "ngx_hivemind/http/module.h"
 #include "ngx_hivemind/process/configuration.h"
 
 #if (NGX_HTTP_SSL)

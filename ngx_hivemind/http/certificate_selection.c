@@ -1,7 +1,8 @@
 #include "ngx_hivemind/http/certificate_selection.h"
-#include "ngx_hivemind/http/location_settings.h"
 
+#include "ngx_hivemind/http/location_settings.h"
 #include "ngx_hivemind/process/configuration.h"
+#include "ngx_hivemind/process/shared_memory.h"
 
 #include <hivemind/system.h>
 

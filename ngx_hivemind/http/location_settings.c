@@ -1,6 +1,7 @@
 #include "ngx_hivemind/http/location_settings.h"
 
-#include "ngx_hivemind/common/attempts.h"
+#include "core/base/search.h"
+#include "ngx_hivemind/common/upstream_directive.h"
 #include "ngx_hivemind/http/cache_bypass.h"
 
 void *ngx_http_hivemind_create_location(ngx_conf_t *cf)

@@ -1,13 +1,13 @@
 /* The HTTP module's configuration of a `server` or `location` block. Nothing is inherited. */
 #pragma once
 
+#include "ngx_hivemind/http/module.h"
+
 #include <ngx_config.h>
 #include <ngx_core.h>
 #include <ngx_http.h>
 
 #include <stdbool.h>
-
-extern ngx_module_t ngx_http_hivemind_module;
 
 struct ngx_http_hivemind_location {
     /* The directive `hivemind_implicit_default` of a server; NGX_CONF_UNSET means `on`. */

@@ -2,6 +2,7 @@
 
 #include "core/base/hash.h"
 #include "ngx_hivemind/http/steps/response_protocols.h"
+#include "ngx_hivemind/process/shared_memory.h"
 
 /* Of the responses that are faster, a busy endpoint adds only one per millisecond to the history.
  */

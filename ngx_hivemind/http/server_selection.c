@@ -1,8 +1,8 @@
 #include "ngx_hivemind/http/server_selection.h"
 
+#include "ngx_hivemind/common/site_lookup.h"
 #include "ngx_hivemind/http/certificate_selection.h"
 #include "ngx_hivemind/http/location_settings.h"
-#include "ngx_hivemind/process/configuration.h"
 #include "ngx_hivemind/protocol/local_config.h"
 
 static const ngx_str_t sites_name = ngx_string("hivemind.sites");

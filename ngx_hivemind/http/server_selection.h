@@ -4,11 +4,12 @@
  * certificate and `ssl_verify_client` apply. */
 #pragma once
 
+#include "ngx_hivemind/common/attempts.h"
+#include "ngx_hivemind/http/outcome.h"
+
 #include <ngx_config.h>
 #include <ngx_core.h>
 #include <ngx_http.h>
-
-#include "ngx_hivemind/http/outcome.h"
 
 /* Returns why the allowlists or a login keep the client from the peer's target, or else
  * NGX_HIVEMIND_NO_REASON. Call this after choosing an instance: the upstream's name may differ from
@@ -19,8 +20,6 @@ enum ngx_hivemind_reason ngx_http_hivemind_check_target(ngx_http_request_t *r,
 /* Applies `response_headers` in a header filter. Returns false if memory is exhausted. A request
  * that has a context of this module needs no call, because its site has no such headers. */
 bool ngx_http_hivemind_apply_site_headers(ngx_http_request_t *r);
-/* Looks up the rules of a service in the table. The result is valid until the next call. */
-const struct hm_site *ngx_http_hivemind_find_service(const struct hm_name *service);
 /* Removes a prefix from the path of the request that nginx has built. Returns false if that is
  * impossible. A request that lacks the prefix, because of a URI in `proxy_pass`, stays as it is.
  * An empty prefix removes only the extra leading slashes. */

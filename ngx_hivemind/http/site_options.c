@@ -3,6 +3,7 @@
 #include "ngx_hivemind/http/client_scheme.h"
 #include "ngx_hivemind/http/identity_headers.h"
 #include "ngx_hivemind/http/location_settings.h"
+#include "ngx_hivemind/http/module.h"
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/steps/loop_detection.h"
 #include "ngx_hivemind/routing/prefix_removal.h"

@@ -1,7 +1,7 @@
 /* The keys `max_body_size`, `response_headers` and `redirect`, and the redirects of names. */
 #pragma once
 
-#include "ngx_hivemind/common/attempts.h"
+#include "ngx_hivemind/routing/site_rules.h"
 
 #include <ngx_http.h>
 

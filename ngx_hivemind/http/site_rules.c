@@ -1,92 +1,28 @@
 /* Applies the rules of sites (site_rules.h) to requests. */
-#include "core/io/os/default_gateways.h"
+#include "ngx_hivemind/common/attempts.h"
+#include "ngx_hivemind/common/client_addresses.h"
+#include "ngx_hivemind/common/site_lookup.h"
 #include "ngx_hivemind/http/cache_bypass.h"
 #include "ngx_hivemind/http/identity_headers.h"
 #include "ngx_hivemind/http/location_settings.h"
+#include "ngx_hivemind/http/module.h"
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/server_selection.h"
 #include "ngx_hivemind/http/site_options.h"
 #include "ngx_hivemind/http/steps/login.h"
 #include "ngx_hivemind/http/steps/loop_detection.h"
-#include "ngx_hivemind/process/configuration.h"
+#include "ngx_hivemind/process/shared_memory.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 #include "ngx_hivemind/routing/prefix_removal.h"
 
 /* Limits the work for the host names in the headers of one request. */
 #define HEADER_HOSTS_MAX 16u
 
-/* This worker's cached lookups: for the request's site, for its server, for its service, and for
- * any other name. */
-static struct hm_site requested, of_server, of_service, other;
-
-const struct hm_site *ngx_hivemind_find_site(ngx_str_t name)
-{
-    struct hm_bytes host = {name.data, name.len};
-    return hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, host, &requested);
-}
-
-const struct hm_site *ngx_http_hivemind_find_service(const struct hm_name *service)
-{
-    return hm_site_find(&ngx_hivemind_table, HM_ROUTE_SERVICE, hm_name_bytes(service), &of_service);
-}
-
-/* Returns true for a gateway address. Behind NAT or Docker's proxy, all clients appear to come
- * from that address. */
-static bool is_gateway(const struct hm_addr *addr)
-{
-    static struct hm_gateways gateways;
-    static time_t read_at[2]; /* for IPv4 and for IPv6 */
-    bool is_ipv6 = addr->family == 6;
-    if (read_at[is_ipv6] != ngx_time()) {
-        read_at[is_ipv6] = ngx_time();
-        hm_gateways_update(&gateways, is_ipv6 ? 6 : 4);
-    }
-    return hm_gateways_contain(&gateways, addr);
-}
-
-/* The allowlists that a client must pass: those of a site or a service, or that of one route. */
-struct allowlists {
-    const struct hm_site *site;
-    const struct hm_declared_route *route; /* may be NULL */
-};
-
-/* Returns true if `client` is an address that the lists allow. Logs a refusal. */
-static bool allows_client(const ngx_connection_t *c, struct allowlists lists,
-                          struct hm_bytes client)
-{
-    struct hm_addr addr = {0};
-    bool is_addr = hm_forwarded_parse_address(client, &addr);
-    if (is_addr && hm_site_allows(lists.site, lists.route, &addr, is_gateway(&addr))) {
-        return true;
-    }
-    ngx_log_error(
-        NGX_LOG_ERR, c->log, 0,
-        "hivemind: the IP allowlist of \"%*s\" denies access to %s%s. To allow more "
-        "clients, change `allow` of the site or of its route, and run `hivemind site apply`%s",
-        lists.site->name_size, lists.site->name,
-        is_addr ? HM_IP_TEXT(&addr) : "a client whose address is hidden by a proxy",
-        is_gateway(&addr) ? " (the default gateway, which may forward traffic from any client)"
-                          : "",
-        lists.site->kind == HM_ROUTE_SERVICE
-            ? ". If a site of the service has a login, only upstreams with vhost= admit clients"
-            : "");
-    return false;
-}
-
-/* Returns true if the lists allow every address in a comma-separated list. */
-static bool allows_all(const ngx_connection_t *c, struct allowlists lists, ngx_str_t list)
-{
-    struct hm_bytes rest = {list.data, list.len}, client;
-    while ((client = hm_forwarded_next_item(&rest)).size) {
-        if (!allows_client(c, lists, client)) {
-            return false;
-        }
-    }
-    return true;
-}
+/* This worker's cached lookups: for the request's server, and for any other name. */
+static struct hm_site of_server, other;
 
 /* Returns true if the lists allow every client that a request header names. */
-static bool allows_header(const ngx_connection_t *c, struct allowlists lists,
+static bool allows_header(const ngx_connection_t *c, struct ngx_hivemind_allowlists lists,
                           const ngx_table_elt_t *header)
 {
     struct hm_bytes key = {header->lowcase_key, header->lowcase_key ? header->key.len : 0};
@@ -94,27 +30,18 @@ static bool allows_header(const ngx_connection_t *c, struct allowlists lists,
         return true; /* spares most headers the comparisons */
     }
     if (hm_text_is(key, "x-forwarded-for") || hm_text_is(key, "x-real-ip")) {
-        return allows_all(c, lists, header->value);
+        return ngx_hivemind_allows_all(c, lists, header->value);
     }
     if (!hm_text_is(key, "forwarded")) {
         return true;
     }
     struct hm_bytes rest = {header->value.data, header->value.len}, client;
     while (hm_forwarded_next_parameter(&rest, "for", &client)) {
-        if (!allows_client(c, lists, client)) {
+        if (!ngx_hivemind_allows_client(c, lists, client)) {
             return false;
         }
     }
     return true;
-}
-
-/* Returns true if the lists allow both the peer and the PROXY protocol's source address. A Unix
- * socket is treated as loopback. */
-static bool admits_connection(const ngx_connection_t *c, struct allowlists lists)
-{
-    bool is_local = c->sockaddr->sa_family == AF_UNIX;
-    return allows_all(c, lists, is_local ? (ngx_str_t)ngx_string("::1") : c->addr_text) &&
-           (!c->proxy_protocol || allows_all(c, lists, c->proxy_protocol->src_addr));
 }
 
 /* Returns true if nginx rejected the request before reading all headers, and `error_page`
@@ -127,9 +54,9 @@ static bool lacks_headers(const ngx_http_request_t *r)
 
 /* Returns true if the lists allow the peer and every client in the forwarding headers. A forged
  * header can only deny access. */
-static bool admits_client(ngx_http_request_t *r, struct allowlists lists)
+static bool admits_client(ngx_http_request_t *r, struct ngx_hivemind_allowlists lists)
 {
-    bool admitted = !lacks_headers(r) && admits_connection(r->connection, lists);
+    bool admitted = !lacks_headers(r) && ngx_hivemind_admits_connection(r->connection, lists);
     for (const ngx_list_part_t *part = ngx_http_hivemind_client_headers(r); part;
          part = part->next) {
         HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
@@ -148,7 +75,7 @@ static ngx_int_t check_restrictions(ngx_http_request_t *r, const struct hm_site 
     }
     for (; restrictions; restrictions &= restrictions - 1) {
         const struct hm_declared_route *route = &site->routes[__builtin_ctz(restrictions)];
-        if (!admits_client(r, (struct allowlists){site, route})) {
+        if (!admits_client(r, (struct ngx_hivemind_allowlists){site, route})) {
             return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
         }
     }
@@ -284,26 +211,13 @@ static ngx_int_t check_login_routes(ngx_http_request_t *r, const struct hm_site 
 static inline ngx_int_t check_site(ngx_http_request_t *r, const struct hm_site *site,
                                    struct ngx_http_hivemind_logins *logins)
 {
-    if (site->is_closed && !admits_client(r, (struct allowlists){.site = site})) {
+    if (site->is_closed && !admits_client(r, (struct ngx_hivemind_allowlists){.site = site})) {
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_SITE_ALLOWLIST);
     }
     if (site->has_login) {
         return check_login_routes(r, site, logins);
     }
     return site->declaration.routes_count ? check_routes(r, site, NULL, NULL) : NGX_OK;
-}
-
-/* Returns the table entry with the target's rules, or NULL if its site has moved to another
- * service. */
-static const struct hm_site *site_of_target(const struct hm_balance_target *target, ngx_str_t name)
-{
-    if (target->site == 0) {
-        return ngx_http_hivemind_find_service(&target->service);
-    }
-    const struct hm_site *site = ngx_hivemind_find_site(name);
-    bool is_unchanged =
-        site->number == target->site && hm_name_equal(&site->declaration.service, &target->service);
-    return is_unchanged ? site : NULL;
 }
 
 /* Returns the site if it still routes the request to the peer's target, and otherwise NULL. */
@@ -324,8 +238,9 @@ enum ngx_hivemind_reason ngx_http_hivemind_check_target(ngx_http_request_t *r,
     if (!hm_table_has_rules(&ngx_hivemind_table) || ngx_http_hivemind_is_login_check(r)) {
         return NGX_HIVEMIND_NO_REASON;
     }
-    const struct hm_site *site =
-        peer->has_path_route ? site_of_route(r, peer) : site_of_target(&peer->target, peer->value);
+    const struct hm_site *site = peer->has_path_route
+                                     ? site_of_route(r, peer)
+                                     : ngx_hivemind_find_target_site(&peer->target, peer->value);
     struct ngx_http_hivemind_logins logins = {0};
     if (!site || check_site(r, site, &logins) != NGX_OK) {
         return NGX_HIVEMIND_SERVICE_ALLOWLIST;
@@ -338,14 +253,6 @@ enum ngx_hivemind_reason ngx_http_hivemind_check_target(ngx_http_request_t *r,
         return NGX_HIVEMIND_LOGIN_SKIPPED;
     }
     return NGX_HIVEMIND_NO_REASON;
-}
-
-bool ngx_hivemind_may_connect(const ngx_connection_t *c, const struct hm_balance_target *target,
-                              ngx_str_t name)
-{
-    const struct hm_site *site = site_of_target(target, name);
-    return site && !hm_site_options_login(&site->declaration.options) &&
-           (!site->is_closed || admits_connection(c, (struct allowlists){.site = site}));
 }
 
 bool ngx_http_hivemind_remove_prefix(ngx_http_request_t *r, struct hm_bytes prefix)

@@ -1,6 +1,7 @@
 #include "ngx_hivemind/http/status_page.h"
 
 #include "ngx_hivemind/http/steps/loop_detection.h"
+#include "ngx_hivemind/process/shared_memory.h"
 #include "ngx_hivemind/routing/table_json.h"
 
 #include <hivemind/sites.h>

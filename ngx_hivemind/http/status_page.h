@@ -2,7 +2,7 @@
  * Also the page of `hivemind_ready`. */
 #pragma once
 
-#include "ngx_hivemind/process/configuration.h"
+#include "core/base/bytes.h"
 
 #include <ngx_http.h>
 

@@ -2,9 +2,13 @@
 #include "core/base/hash.h"
 #include "core/conf/value.h"
 #include "ngx_hivemind/common/attempts.h"
+#include "ngx_hivemind/common/site_lookup.h"
+#include "ngx_hivemind/common/unresponsive_endpoints.h"
+#include "ngx_hivemind/common/upstream_directive.h"
 #include "ngx_hivemind/http/backend_tls.h"
 #include "ngx_hivemind/http/connection_auth.h"
 #include "ngx_hivemind/http/location_settings.h"
+#include "ngx_hivemind/http/module.h"
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/retries.h"
 #include "ngx_hivemind/http/server_selection.h"
@@ -14,6 +18,8 @@
 #include "ngx_hivemind/http/steps/response_protocols.h"
 #include "ngx_hivemind/http/sticky_sessions.h"
 #include "ngx_hivemind/http/timeouts.h"
+#include "ngx_hivemind/process/configuration.h"
+#include "ngx_hivemind/process/shared_memory.h"
 #include "ngx_hivemind/routing/prefix_removal.h"
 #include "ngx_hivemind/routing/table_json.h"
 
@@ -246,7 +252,7 @@ static ngx_int_t apply_service_settings(struct request *request, bool *is_sticky
     if (!request->has_rules && sticky.size == 0) {
         return NGX_OK;
     }
-    const struct hm_site *service = ngx_http_hivemind_find_service(&peer->target.service);
+    const struct hm_site *service = ngx_hivemind_find_service(&peer->target.service);
     bool uses_tls = hm_site_setting(service, HM_BACKEND_HTTPS_TAG).size ||
                     (peer->target.tag && hm_site_setting(service, HM_RULE_UNLISTED_HTTPS).size);
     sticky = sticky.size ? sticky : hm_site_setting(service, HM_STICKY_TAG);

@@ -1,9 +1,10 @@
 /* The variables that nginx's configuration can use. */
+#include "ngx_hivemind/common/site_lookup.h"
 #include "ngx_hivemind/http/client_scheme.h"
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/server_selection.h"
 #include "ngx_hivemind/https/certificate.h"
-#include "ngx_hivemind/process/configuration.h"
+#include "ngx_hivemind/process/shared_memory.h"
 
 #include <hivemind/system.h>
 

@@ -1,8 +1,7 @@
-/* The node's control socket. The master creates it, because the node's user may lack write
- * access to the directory. As an nginx listening socket, it survives node restarts, reloads and
- * upgrades, and nginx removes the file on exit. */
+#include "ngx_hivemind/process/control_socket.h"
+
 #include "core/io/control_socket/control_socket.h"
-#include "ngx_hivemind/process/configuration.h"
+#include "ngx_hivemind/process/listening_sockets.h"
 
 #include <sys/un.h>
 

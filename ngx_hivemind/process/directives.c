@@ -1,4 +1,5 @@
-/* The directives of the hivemind { } block. */
+#include "ngx_hivemind/process/directives.h"
+
 #include "core/base/memory.h"
 #include "core/base/secrets.h"
 #include "core/base/socket_address.h"
@@ -7,6 +8,8 @@
 #include "core/io/disk/disk.h"
 #include "core/io/disk/token_file.h"
 #include "ngx_hivemind/process/configuration.h"
+#include "ngx_hivemind/process/control_socket.h"
+#include "ngx_hivemind/process/listening_sockets.h"
 
 #include <hivemind/sites.h>
 #include <ngx_event.h>
@@ -311,26 +314,6 @@ static char *read_line(ngx_conf_t *cf, ngx_command_t *command, void *data)
                   "join, listen, advertise, public_address, state, name, sites or socket",
         redacted.size, redacted.data, nearest);
     return NGX_CONF_ERROR;
-}
-
-ngx_listening_t *ngx_hivemind_listening(ngx_conf_t *cf, struct sockaddr *name, socklen_t size,
-                                        int type)
-{
-    ngx_listening_t *ls = ngx_create_listening(cf, name, size);
-    if (ls) {
-        ls->type = type;
-        ls->addr_ntop = 1;
-        ls->handler = ngx_hivemind_refuse;
-        ls->pool_size = 256;
-        ls->logp = &cf->cycle->new_log;
-        ls->log = cf->cycle->new_log;
-        ls->log.data = &ls->addr_text;
-        ls->log.handler = ngx_accept_log_error;
-#if (NGX_HAVE_INET6)
-        ls->ipv6only = 0;
-#endif
-    }
-    return ls;
 }
 
 /* Adds a UDP or TCP socket to nginx's listening sockets, so that it outlives reloads and

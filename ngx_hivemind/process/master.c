@@ -9,7 +9,11 @@
  * daemonizes. However, a node is needed exactly when workers are forked: after a start, a reload or
  * a rolled-back upgrade. On such a fork, the master sends itself SIGCONT, which nginx does not use.
  * The signal is delivered when the master next waits for signals. */
-#include "ngx_hivemind/process/configuration.h"
+#include "ngx_hivemind/process/master.h"
+
+#include "ngx_hivemind/process/listening_sockets.h"
+#include "ngx_hivemind/process/node_process.h"
+#include "ngx_hivemind/process/shared_memory.h"
 #include "ngx_hivemind/process/watchdog.h"
 
 #include <linux/filter.h>
@@ -45,24 +49,6 @@ static bool is_for_node(void)
     const ngx_process_t *process = &ngx_processes[ngx_process_slot];
     return starting || (ngx_process_slot < ngx_last_process && process->pid != -1 &&
                         process->exited && process->proc == run_node);
-}
-
-void ngx_hivemind_keep_sockets(struct ngx_hivemind_conf *conf, bool of_node)
-{
-    ngx_listening_t *ls = conf->cycle->listening.elts;
-    ngx_uint_t retained_count = 0;
-    for (ngx_uint_t i = 0; i < conf->cycle->listening.nelts; i++) {
-        if ((ls[i].handler == ngx_hivemind_refuse) != of_node) {
-            close(ls[i].fd);
-            continue;
-        }
-        if (retained_count < i) {
-            ls[retained_count] = ls[i];
-            ls[retained_count].log.data = &ls[retained_count].addr_text;
-        }
-        retained_count++;
-    }
-    conf->cycle->listening.nelts = retained_count;
 }
 
 /* Installs a seccomp filter that ignores prctl(PR_SET_DUMPABLE, 1). nginx makes that call in

@@ -1,13 +1,17 @@
 /* The node's process: a child of nginx's master that runs a libuv loop. It starts as root, waits
  * for the previous node to release the table and the data directory, takes over the files, and
  * drops privileges before it reads from the network. */
+#include "ngx_hivemind/process/node_process.h"
+
 #include "core/io/control_socket/control_socket.h"
 #include "core/io/disk/disk.h"
 #include "core/io/os/crash_report.h"
 #include "core/io/os/loop_handles.h"
 #include "core/io/os/process.h"
 #include "ngx_hivemind/node/feeder.h"
-#include "ngx_hivemind/process/configuration.h"
+#include "ngx_hivemind/process/listening_sockets.h"
+#include "ngx_hivemind/process/saved_table.h"
+#include "ngx_hivemind/process/shared_memory.h"
 #include "ngx_hivemind/process/watchdog.h"
 #include "ngx_hivemind/routing/table_file_format.h"
 

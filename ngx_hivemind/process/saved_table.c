@@ -1,5 +1,6 @@
-/* Loads the table that the previous nginx saved, so that routing works immediately at startup. */
-#include "ngx_hivemind/process/configuration.h"
+#include "ngx_hivemind/process/saved_table.h"
+
+#include "ngx_hivemind/process/shared_memory.h"
 
 #include <sys/fsuid.h>
 

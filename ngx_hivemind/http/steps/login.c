@@ -1,5 +1,6 @@
 #include "ngx_hivemind/http/steps/login.h"
 
+#include "ngx_hivemind/common/attempts.h"
 #include "ngx_hivemind/http/cache_bypass.h"
 #include "ngx_hivemind/http/certificate_selection.h"
 #include "ngx_hivemind/http/client_scheme.h"

@@ -3,7 +3,8 @@
  * client. */
 #pragma once
 
-#include "ngx_hivemind/common/attempts.h"
+#include "ngx_hivemind/routing/load_balancer.h"
+#include "ngx_hivemind/routing/site_rules.h"
 
 #include <ngx_http.h>
 

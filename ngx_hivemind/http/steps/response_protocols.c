@@ -1,6 +1,6 @@
 #include "ngx_hivemind/http/steps/response_protocols.h"
 
-#include "ngx_hivemind/process/configuration.h"
+#include "core/base/search.h"
 
 #define UPGRADE      "Upgrade"
 #define EVENT_STREAM "text/event-stream"

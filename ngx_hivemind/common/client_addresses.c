@@ -1,0 +1,60 @@
+#include "ngx_hivemind/common/client_addresses.h"
+
+#include "core/io/os/default_gateways.h"
+#include "ngx_hivemind/routing/forwarded_headers.h"
+
+/* Returns true for a gateway address. Behind NAT or Docker's proxy, all clients appear to come
+ * from that address. */
+static bool is_gateway(const struct hm_addr *addr)
+{
+    static struct hm_gateways gateways;
+    static time_t read_at[2]; /* for IPv4 and for IPv6 */
+    bool is_ipv6 = addr->family == 6;
+    if (read_at[is_ipv6] != ngx_time()) {
+        read_at[is_ipv6] = ngx_time();
+        hm_gateways_update(&gateways, is_ipv6 ? 6 : 4);
+    }
+    return hm_gateways_contain(&gateways, addr);
+}
+
+bool ngx_hivemind_allows_client(const ngx_connection_t *c, struct ngx_hivemind_allowlists lists,
+                                struct hm_bytes client)
+{
+    struct hm_addr addr = {0};
+    bool is_addr = hm_forwarded_parse_address(client, &addr);
+    if (is_addr && hm_site_allows(lists.site, lists.route, &addr, is_gateway(&addr))) {
+        return true;
+    }
+    ngx_log_error(
+        NGX_LOG_ERR, c->log, 0,
+        "hivemind: the IP allowlist of \"%*s\" denies access to %s%s. To allow more "
+        "clients, change `allow` of the site or of its route, and run `hivemind site apply`%s",
+        lists.site->name_size, lists.site->name,
+        is_addr ? HM_IP_TEXT(&addr) : "a client whose address is hidden by a proxy",
+        is_gateway(&addr) ? " (the default gateway, which may forward traffic from any client)"
+                          : "",
+        lists.site->kind == HM_ROUTE_SERVICE
+            ? ". If a site of the service has a login, only upstreams with vhost= admit clients"
+            : "");
+    return false;
+}
+
+bool ngx_hivemind_allows_all(const ngx_connection_t *c, struct ngx_hivemind_allowlists lists,
+                             ngx_str_t list)
+{
+    struct hm_bytes rest = {list.data, list.len}, client;
+    while ((client = hm_forwarded_next_item(&rest)).size) {
+        if (!ngx_hivemind_allows_client(c, lists, client)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool ngx_hivemind_admits_connection(const ngx_connection_t *c, struct ngx_hivemind_allowlists lists)
+{
+    bool is_local = c->sockaddr->sa_family == AF_UNIX;
+    return ngx_hivemind_allows_all(c, lists,
+                                   is_local ? (ngx_str_t)ngx_string("::1") : c->addr_text) &&
+           (!c->proxy_protocol || ngx_hivemind_allows_all(c, lists, c->proxy_protocol->src_addr));
+}

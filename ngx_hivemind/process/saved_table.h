@@ -1,0 +1,22 @@
+/* Loads the table that the previous nginx saved, so that routing works immediately at startup. */
+#pragma once
+
+#include "ngx_hivemind/process/configuration.h"
+#include "ngx_hivemind/routing/table_file_format.h"
+
+#include <ngx_config.h>
+#include <ngx_core.h>
+
+#pragma GCC visibility push(hidden)
+
+/* Creates both tables, once per master process, and loads the files saved by the previous nginx
+ * (after a restart or binary upgrade). A reload keeps the tables, so changing "state" loses no
+ * routes. */
+void ngx_hivemind_make_tables(ngx_cycle_t *cycle, const struct ngx_hivemind_conf *conf);
+/* Calls hm_table_file_read as the owner of the state directory, because root in a container may
+ * lack the capability to bypass file permissions. */
+HM_MUST_USE enum hm_status ngx_hivemind_read_table(const struct ngx_hivemind_conf *conf,
+                                                   struct hm_table_file *file,
+                                                   struct hm_writer *writer);
+
+#pragma GCC visibility pop
