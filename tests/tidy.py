@@ -126,7 +126,7 @@ ADAPTER_README_LINES_MAX = 60
 
 # In these folders, a file calls only the layers that it may include, regardless of which header declares the function.
 # A file includes the header of each function that it calls, and the calls between files have no cycles.
-CALL_CHECKED_FOLDERS = ["core/node"]
+CALL_CHECKED_FOLDERS = ["core/node", *NGINX_API]
 
 # These folders have several engines, which do not include each other. Any engine may include the common headers.
 ENGINE_FOLDERS = ["core/gossip", "core/push"]
@@ -408,8 +408,13 @@ def nginx_layout(tree):
         if layer_of(path) not in ["ngx_hivemind", *NGINX_API]:
             if uses_api:
                 yield f"{path}: code that uses nginx's API belongs in one of: {', '.join(NGINX_API)}"
-        elif not uses_api:
+        elif not re.search(r"\bngx_\w", tree.code[path]):
             yield f"{path}: does not use nginx's API; move the file to a lower layer, such as ngx_hivemind/routing"
+        if path.endswith(".h") and layer_of(path) in NGINX_API:
+            source = tree.code.get(path[:-1] + "c", "")
+            for name in re.findall(r"^(?!typedef\b)(?:[\w\[][^;={}()]*?\b)?(ngx_\w+)\([^;{}]*\);", tree.code[path], re.M):
+                if not re.search(rf"\b{name}\([^;{{}}]*\)\n\{{", source):
+                    yield f"{path}: {name}() belongs in the header of the file that defines the function"
     if sum(os.path.dirname(path) == "ngx_hivemind" for path in tree.text) > NGINX_TOP_FILES_MAX:
         yield f"ngx_hivemind: more than {NGINX_TOP_FILES_MAX} files; move a file to the folder of its subject"
     readme = tree.text.get("ngx_hivemind/README.md", "")
@@ -826,10 +831,10 @@ RULES = [
     ("adapters", "the adapters use no module and no program", adapters),
     ("build-files", "a build file compiles its own folder; a module defines no library", build_files),
     ("admin-hooks", "modules register their doctor checks and setup steps", admin_hooks),
-    ("nginx-layout", "the nginx adapter separates the code that uses nginx's API", nginx_layout),
+    ("nginx-layout", "nginx's API stays in its folders, and each header has one source", nginx_layout),
     ("engines", "engines do not include each other", engines),
     ("cycles", "no include cycles", cycles),
-    ("calls", "a node's subsystems call only lower layers, without cycles", calls),
+    ("calls", "a node's subsystems and the nginx adapter call without cycles", calls),
     *[(f"banned-{group[0]}", "not called here: " + " ".join(group[3].split()[:4]) + " ..",
        banned(group)) for group in BANNED],
     ("ldns", "no ldns in the query path, and no unsafe ldns calls", ldns),

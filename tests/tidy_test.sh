@@ -129,6 +129,7 @@ planted build-files modules/roles/good/meson.build "static_library('shared', 'sh
 planted admin-hooks modules/roles/good/checks.h 'void check_good(struct hm_doctor *doctor);\n'
 planted nginx-layout ngx_hivemind/ngx_table.c 'int x;\n'
 planted nginx-layout ngx_hivemind/routing/table.c 'ngx_int_t x;\n'
+planted nginx-layout ngx_hivemind/http/outcome.h 'void ngx_defined_elsewhere(void);\n'
 planted nginx-layout ngx_hivemind/README.md '\x60moved.c\x60\n'
 planted nginx-layout ngx_hivemind/README.md "$(seq 100)"
 planted core-readme core/README.md '`base/` has `base/missing.c`.\n'

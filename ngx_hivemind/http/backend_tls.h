@@ -9,6 +9,8 @@
 
 #include <stdbool.h>
 
+#pragma GCC visibility push(hidden)
+
 /* Creates the TLS context of the cycle, which does not verify certificates. Call after the
  * configuration is parsed. */
 ngx_int_t ngx_http_hivemind_create_backend_tls(ngx_conf_t *cf);
@@ -22,3 +24,5 @@ ngx_int_t ngx_http_hivemind_select_backend_tls(ngx_http_request_t *r, bool uses_
  * settings. Resuming returns NGX_OK even without a session, or NGX_ERROR. */
 ngx_int_t ngx_http_hivemind_resume_session(ngx_connection_t *connection, uint64_t key);
 void ngx_http_hivemind_save_session(ngx_connection_t *connection, uint64_t key);
+
+#pragma GCC visibility pop

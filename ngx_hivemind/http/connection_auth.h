@@ -8,7 +8,11 @@
 
 #include <stdbool.h>
 
+#pragma GCC visibility push(hidden)
+
 /* Returns true if the upstream request of `r`, which nginx must have built, has such credentials.
  * For protocols other than HTTP/1, only the client's headers are examined. `line_end` is the
  * result of ngx_http_hivemind_find_request_line_end. */
 bool ngx_http_hivemind_has_connection_auth(const ngx_http_request_t *r, const u_char *line_end);
+
+#pragma GCC visibility pop

@@ -1,5 +1,6 @@
 #include "ngx_hivemind/http/identity_headers.h"
 
+#include "ngx_hivemind/http/headers.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 
 /* Marks the cleanup entry with the client's headers. Unlike the context of a module, such an entry
@@ -49,18 +50,6 @@ static bool copy_harmless_headers(const ngx_list_part_t *part, ngx_list_t *out)
         }
     }
     return true;
-}
-
-const ngx_table_elt_t *ngx_http_hivemind_find_header(const ngx_list_t *list, const char *name)
-{
-    for (const ngx_list_part_t *part = &list->part; part; part = part->next) {
-        HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
-            if (header->value.len && ngx_http_hivemind_header_is(header, name)) {
-                return header;
-            }
-        }
-    }
-    return NULL;
 }
 
 static bool copy_identity(const ngx_list_t *answer, ngx_list_t *out)

@@ -20,14 +20,4 @@ bool ngx_http_hivemind_has_trusted_headers(const ngx_http_request_t *r);
  * ngx_http_hivemind_set_identity removes. */
 const ngx_list_part_t *ngx_http_hivemind_client_headers(const ngx_http_request_t *r);
 
-/* Returns true if the header has this name, ignoring case. */
-static inline bool ngx_http_hivemind_header_is(const ngx_table_elt_t *header, const char *name)
-{
-    return header->key.len == ngx_strlen(name) &&
-           ngx_strncasecmp(header->key.data, (u_char *)name, header->key.len) == 0;
-}
-
-/* Returns the first header with this name and a value, or NULL. */
-const ngx_table_elt_t *ngx_http_hivemind_find_header(const ngx_list_t *list, const char *name);
-
 #pragma GCC visibility pop

@@ -1,6 +1,7 @@
 #include "ngx_hivemind/http/outcome.h"
 
 #include "core/base/hash.h"
+#include "ngx_hivemind/http/service_summary.h"
 #include "ngx_hivemind/http/steps/response_protocols.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
@@ -13,149 +14,6 @@
 #define QUEUED_MS 500
 /* A health check notices a dead instance within this time. */
 #define UNREACHABLE_MS 10000
-/* Limits the work for a failed request if thousands of instances are failing or unlisted. */
-#define ENDPOINTS_READ_MAX 1024u
-
-static const struct {
-    const char *code;
-    ngx_int_t status;
-} reasons[] = {
-    [NGX_HIVEMIND_NO_REASON] = {"", NGX_OK},
-    [NGX_HIVEMIND_INVALID_PATH] = {"invalid_path", NGX_HTTP_BAD_REQUEST},
-    [NGX_HIVEMIND_TOO_MANY_HOSTS] = {"too_many_hosts", NGX_HTTP_BAD_REQUEST},
-    [NGX_HIVEMIND_SITE_ALLOWLIST] = {"site_allowlist", NGX_HTTP_FORBIDDEN},
-    [NGX_HIVEMIND_ROUTE_ALLOWLIST] = {"route_allowlist", NGX_HTTP_FORBIDDEN},
-    [NGX_HIVEMIND_UNKNOWN_SITE] = {"unknown_site", NGX_HTTP_NOT_FOUND},
-    [NGX_HIVEMIND_NO_INSTANCE] = {"no_instance", NGX_HTTP_BAD_GATEWAY},
-    [NGX_HIVEMIND_SPLIT_EXCLUDES] = {"split_excludes", NGX_HTTP_BAD_GATEWAY},
-    [NGX_HIVEMIND_UNKNOWN_TAG] = {"unknown_tag", NGX_HTTP_BAD_GATEWAY},
-    [NGX_HIVEMIND_INSTANCES_FAILED] = {"instances_failed", NGX_HTTP_BAD_GATEWAY},
-    [NGX_HIVEMIND_SERVICE_ALLOWLIST] = {"service_allowlist", NGX_HTTP_BAD_GATEWAY},
-    [NGX_HIVEMIND_REQUEST_LOOP] = {"request_loop", NGX_HTTP_BAD_GATEWAY},
-    [NGX_HIVEMIND_STRIP_UNSUPPORTED] = {"strip_unsupported", NGX_HTTP_BAD_GATEWAY},
-    [NGX_HIVEMIND_NOT_READY] = {"not_ready", NGX_HTTP_BAD_GATEWAY},
-    [NGX_HIVEMIND_BODY_TOO_LARGE] = {"body_too_large", NGX_HTTP_REQUEST_ENTITY_TOO_LARGE},
-    [NGX_HIVEMIND_LOGIN_REQUIRED] = {"login_required", NGX_HTTP_UNAUTHORIZED},
-    [NGX_HIVEMIND_LOGIN_DENIED] = {"login_denied", NGX_HTTP_FORBIDDEN},
-    [NGX_HIVEMIND_LOGIN_FAILED] = {"login_failed", NGX_HTTP_BAD_GATEWAY},
-    [NGX_HIVEMIND_LOGIN_SKIPPED] = {"login_skipped", NGX_HTTP_BAD_GATEWAY},
-};
-
-/* ---- the routing table ---- */
-
-/* What the table has for the service and the virtual host of a target. Only `has_working` depends
- * on tags. */
-struct service_summary {
-    bool exists;
-    bool has_split;
-    bool has_healthy;
-    bool has_working; /* see has_working_endpoint */
-};
-
-static bool has_healthy_endpoint(const struct hm_endpoint_index *index, uint64_t pool_id)
-{
-    struct hm_pool pool = hm_endpoint_index_find(index, pool_id);
-    return hm_pool_run(index, pool, HM_TIER_PASSING).count ||
-           hm_pool_run(index, pool, HM_TIER_BACKUP).count;
-}
-
-static bool is_in_split(const struct hm_endpoint_index *index,
-                        const struct hm_table_endpoint *endpoint)
-{
-    for (uint32_t at = 0; at < hm_min(index->share_count, HM_SPLIT_TAGS_MAX); at++) {
-        struct hm_pool tag = hm_endpoint_index_find(index, hm_endpoint_index_share(index, at).pool);
-        if (hm_run_has(hm_pool_run(index, tag, hm_endpoint_tier(endpoint)),
-                       hm_hash_addr(&endpoint->addr))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* An endpoint also works if it passes its check, and its host is suspected, but neither marked nor
- * removed. Only this nginx may be unable to reach the host, so the cluster reports no outage. */
-static bool is_working(const struct hm_table_endpoint *endpoint)
-{
-    return endpoint->state != HM_TABLE_SUSPECT ||
-           (!endpoint->failing && !endpoint->is_unresponsive && !endpoint->removed);
-}
-
-/* If `follows_split`, ignores the endpoints that the split omits, as the cluster does when it
- * reports an outage. Healthy endpoints beyond ENDPOINTS_READ_MAX count as working. */
-static bool has_working_endpoint(const struct hm_route *route,
-                                 const struct hm_endpoint_index *index, uint64_t pool_id,
-                                 bool follows_split)
-{
-    struct hm_pool pool = hm_endpoint_index_find(index, pool_id);
-    for (enum hm_tier tier = HM_TIER_PASSING; tier <= HM_TIER_SUSPECT; tier++) {
-        struct hm_run run = hm_pool_run(index, pool, tier);
-        if (tier != HM_TIER_SUSPECT && run.count > ENDPOINTS_READ_MAX) {
-            return true;
-        }
-        for (uint32_t at = 0; at < hm_min(run.count, ENDPOINTS_READ_MAX); at++) {
-            struct hm_table_endpoint endpoint;
-            if (hm_route_endpoint(route, hm_run_endpoint(run, at), &endpoint) &&
-                is_working(&endpoint) && (!follows_split || is_in_split(index, &endpoint))) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-static struct service_summary summarize_service(const struct hm_balance_target *target)
-{
-    struct hm_table_reader reading;
-    struct hm_route_key key;
-    if (!hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&target->service))) {
-        return (struct service_summary){0};
-    }
-    for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(&ngx_hivemind_table, &reading); i++) {
-        struct hm_route route;
-        struct hm_endpoint_index index;
-        struct service_summary summary = {.exists = hm_table_find(&reading, &key, &route)};
-        if (summary.exists && hm_route_open_index(&route, &index)) {
-            summary.has_split = index.share_count > 0;
-            uint64_t without_vhost = hm_endpoint_index_accepts(&index, target->traits)
-                                         ? HM_POOL_ANY_SITE
-                                         : HM_POOL_OF_TRAITS(target->traits);
-            uint64_t of_site = target->site ? target->site : HM_POOL_ALL;
-            summary.has_healthy = has_healthy_endpoint(&index, of_site) ||
-                                  has_healthy_endpoint(&index, without_vhost);
-            bool follows_split = summary.has_split && !target->tag;
-            summary.has_working =
-                has_working_endpoint(&route, &index, of_site, follows_split) ||
-                has_working_endpoint(&route, &index, without_vhost, follows_split);
-        }
-        if (hm_table_end(&reading)) {
-            return summary;
-        }
-    }
-    return (struct service_summary){0};
-}
-
-enum ngx_hivemind_reason ngx_http_hivemind_explain_no_endpoint(const struct ngx_hivemind_peer *peer,
-                                                               enum hm_status status)
-{
-    if (status == HM_UNREACHABLE) {
-        return NGX_HIVEMIND_INSTANCES_FAILED;
-    }
-    if (status != HM_NOT_FOUND) {
-        return NGX_HIVEMIND_NOT_READY;
-    }
-    struct service_summary service = summarize_service(&peer->target);
-    if (!service.exists && !hm_table_details(&ngx_hivemind_table).current) {
-        return NGX_HIVEMIND_NOT_READY;
-    }
-    if (peer->conf->by_vhost && peer->target.service.size == 0) {
-        return NGX_HIVEMIND_UNKNOWN_SITE;
-    }
-    if (service.has_healthy && peer->target.tag) {
-        return NGX_HIVEMIND_UNKNOWN_TAG;
-    }
-    return service.has_healthy && service.has_split ? NGX_HIVEMIND_SPLIT_EXCLUDES
-                                                    : NGX_HIVEMIND_NO_INSTANCE;
-}
 
 /* ---- counting ---- */
 
@@ -165,8 +23,8 @@ static bool is_known_service(const struct ngx_hivemind_peer *peer)
 {
     ngx_str_t name = peer->conf->name;
     bool is_literal = !ngx_strlchr(name.data, name.data + name.len, '$');
-    return peer->target.service.size &&
-           (peer->conf->by_vhost || is_literal || summarize_service(&peer->target).exists);
+    return peer->target.service.size && (peer->conf->by_vhost || is_literal ||
+                                         ngx_http_hivemind_summarize_service(&peer->target).exists);
 }
 
 static struct hm_counter_slot *find_service_slot(const struct ngx_hivemind_peer *peer)
@@ -202,7 +60,7 @@ static bool note_unreachable(struct hm_counter_slot *slot)
 static bool is_unserved(const struct ngx_http_hivemind_outcome *outcome,
                         struct hm_counter_slot *slot)
 {
-    if (!summarize_service(&outcome->peer->target).has_working) {
+    if (!ngx_http_hivemind_summarize_service(&outcome->peer->target).has_working) {
         slot->unreachable_at = 0;
         return true;
     }
@@ -433,7 +291,7 @@ ngx_int_t ngx_http_hivemind_refuse(ngx_http_request_t *r, enum ngx_hivemind_reas
     if (outcome && ngx_http_hivemind_begin_outcome(r, outcome, NULL)) {
         outcome->reason = reason;
     }
-    return reasons[reason].status;
+    return ngx_http_hivemind_get_reason_status(reason);
 }
 
 /* ---- variables ---- */
@@ -479,7 +337,7 @@ ngx_int_t ngx_http_hivemind_get_reason(ngx_http_request_t *r, ngx_http_variable_
                                        uintptr_t data)
 {
     const struct ngx_http_hivemind_outcome *outcome = find_first_outcome(r);
-    return set_value(v, outcome ? reasons[outcome->reason].code : "");
+    return set_value(v, outcome ? ngx_http_hivemind_get_reason_code(outcome->reason) : "");
 }
 
 ngx_int_t ngx_http_hivemind_get_service(ngx_http_request_t *r, ngx_http_variable_value_t *v,

@@ -4,33 +4,11 @@
 #pragma once
 
 #include "ngx_hivemind/common/attempts.h"
+#include "ngx_hivemind/http/reasons.h"
 
 #include <ngx_http.h>
 
 #pragma GCC visibility push(hidden)
-
-/* Why Hivemind itself answers a request. docs/how-to/troubleshooting.md lists the codes. */
-enum ngx_hivemind_reason {
-    NGX_HIVEMIND_NO_REASON,
-    NGX_HIVEMIND_INVALID_PATH,
-    NGX_HIVEMIND_TOO_MANY_HOSTS,
-    NGX_HIVEMIND_SITE_ALLOWLIST,
-    NGX_HIVEMIND_ROUTE_ALLOWLIST,
-    NGX_HIVEMIND_UNKNOWN_SITE,
-    NGX_HIVEMIND_NO_INSTANCE,
-    NGX_HIVEMIND_SPLIT_EXCLUDES,
-    NGX_HIVEMIND_UNKNOWN_TAG,
-    NGX_HIVEMIND_INSTANCES_FAILED,
-    NGX_HIVEMIND_SERVICE_ALLOWLIST,
-    NGX_HIVEMIND_REQUEST_LOOP,
-    NGX_HIVEMIND_STRIP_UNSUPPORTED,
-    NGX_HIVEMIND_NOT_READY,
-    NGX_HIVEMIND_BODY_TOO_LARGE,
-    NGX_HIVEMIND_LOGIN_REQUIRED,
-    NGX_HIVEMIND_LOGIN_DENIED,
-    NGX_HIVEMIND_LOGIN_FAILED,
-    NGX_HIVEMIND_LOGIN_SKIPPED,
-};
 
 struct ngx_http_hivemind_outcome {
     const ngx_http_request_t *r;
@@ -69,9 +47,6 @@ void ngx_http_hivemind_note_response(const struct ngx_hivemind_peer *peer,
 /* Returns true if the attempt in flight has lasted 5 s, and its endpoint has begun no response for
  * any worker in the last 5 s. */
 bool ngx_http_hivemind_seems_hung(const struct ngx_hivemind_peer *peer);
-/* Returns the reason for an error of ngx_hivemind_choose. */
-enum ngx_hivemind_reason ngx_http_hivemind_explain_no_endpoint(const struct ngx_hivemind_peer *peer,
-                                                               enum hm_status status);
 /* Records why a request is refused before it reaches an upstream, and returns the HTTP status. */
 ngx_int_t ngx_http_hivemind_refuse(ngx_http_request_t *r, enum ngx_hivemind_reason reason);
 

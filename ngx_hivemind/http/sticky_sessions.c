@@ -1,7 +1,7 @@
 #include "ngx_hivemind/http/sticky_sessions.h"
 
 #include "ngx_hivemind/http/client_scheme.h"
-#include "ngx_hivemind/http/steps/loop_detection.h"
+#include "ngx_hivemind/http/headers.h"
 #include "ngx_hivemind/routing/cookie_header.h"
 
 #define DEFAULT_NAME "hivemind"

@@ -7,6 +7,8 @@
 
 #include "core/service/site_settings.h"
 
+#pragma GCC visibility push(hidden)
+
 /* The cookie for one request. */
 struct ngx_http_hivemind_cookie {
     struct hm_sticky_cookie attributes; /* its strings point into `setting` */
@@ -33,3 +35,5 @@ size_t ngx_http_hivemind_read_cookies(ngx_http_request_t *r, ngx_int_t header_in
 ngx_table_elt_t *ngx_http_hivemind_write_cookie(ngx_http_request_t *r,
                                                 const struct ngx_http_hivemind_cookie *cookie,
                                                 uint64_t value);
+
+#pragma GCC visibility pop

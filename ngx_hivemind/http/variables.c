@@ -1,8 +1,9 @@
-/* The variables that nginx's configuration can use. */
+#include "ngx_hivemind/http/variables.h"
+
 #include "ngx_hivemind/common/site_lookup.h"
 #include "ngx_hivemind/http/client_scheme.h"
 #include "ngx_hivemind/http/outcome.h"
-#include "ngx_hivemind/http/server_selection.h"
+#include "ngx_hivemind/http/reasons.h"
 #include "ngx_hivemind/https/certificate.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
@@ -95,7 +96,7 @@ static ngx_int_t get_upgrade(ngx_http_request_t *r, ngx_http_variable_value_t *v
 }
 
 /* The certificate variables are always empty, so that no log or page can leak a key. They only
- * mark `ssl_certificate` as using the cluster's certificates (http/certificate_selection.c). */
+ * mark `ssl_certificate` as using the cluster's certificates (certificate_selection.c). */
 ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf)
 {
     static ngx_http_variable_t variables[] = {

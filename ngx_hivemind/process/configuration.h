@@ -37,7 +37,7 @@ struct ngx_hivemind_conf {
     struct hm_token token; /* the join token; wiped together with `key` */
     bool has_token;
     uid_t key_owner;       /* owner of the key file */
-    uint64_t loop_key[2];  /* derived from `key` for ngx_http_hivemind_mark; known to workers */
+    uint64_t loop_key[2];  /* derived from `key` for the marks of proxy loops; known to workers */
     ngx_flag_t sites;      /* site names resolve to this nginx */
     bool has_sites;        /* an upstream has hivemind vhost=.. */
     bool has_certificates; /* a server uses the cluster's certificates */

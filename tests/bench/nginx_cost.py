@@ -181,7 +181,7 @@ def main():
         ports = free_ports(3)
         routes = [*(endpoint(port, host=f"h{port}") for port in ports), f"vhost {SITE} web"]
         nginx = create_nginx(stack, ports)
-        start_nginx(stack, nginx, MODULE + PROXY, "status_handler")
+        start_nginx(stack, nginx, MODULE + PROXY, "ngx_http_hivemind_send_status")
         expect(nginx.feed(*routes), "ok")
 
         request = capture_backend_request(nginx, ports)

@@ -4,10 +4,11 @@
 #include "ngx_hivemind/http/cache_bypass.h"
 #include "ngx_hivemind/http/certificate_selection.h"
 #include "ngx_hivemind/http/client_scheme.h"
+#include "ngx_hivemind/http/headers.h"
 #include "ngx_hivemind/http/identity_headers.h"
 #include "ngx_hivemind/http/outcome.h"
-#include "ngx_hivemind/http/site_options.h"
-#include "ngx_hivemind/http/steps/loop_detection.h"
+#include "ngx_hivemind/http/reasons.h"
+#include "ngx_hivemind/http/steps/redirect.h"
 #include "ngx_hivemind/protocol/local_config.h"
 
 /* nginx's default limit for a request line is 8k, and the identity provider adds parameters. */
@@ -457,8 +458,9 @@ bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struc
            !find_open_login(check, site, logins);
 }
 
-ngx_int_t ngx_http_hivemind_require_login(ngx_http_request_t *r, const struct hm_site *site,
-                                          struct ngx_http_hivemind_logins logins)
+/* Not inline, so that a request without a login does not pay for the stack frame. */
+[[gnu::noinline]] static ngx_int_t enforce_logins(ngx_http_request_t *r, const struct hm_site *site,
+                                                  struct ngx_http_hivemind_logins logins)
 {
     struct check *check = find_check(r);
     if (r != r->main) { /* for example, a page that includes a protected page */
@@ -489,4 +491,14 @@ ngx_int_t ngx_http_hivemind_require_login(ngx_http_request_t *r, const struct hm
     ngx_http_hivemind_bypass_cache(r);
     /* `error_page` repeats the phase, but gives a refused client no second check. */
     return check && check->stage == STAGE_REFUSED ? check->status : begin_check(r, site, login);
+}
+
+ngx_int_t ngx_http_hivemind_require_login(struct ngx_http_hivemind_site_request *request)
+{
+    if (!request->states_login) {
+        return NGX_OK;
+    }
+    /* The session of a client belongs to the target of a redirected name. */
+    bool is_redirected = request->site->target.size && request->r == request->r->main;
+    return is_redirected ? NGX_OK : enforce_logins(request->r, request->site, request->logins);
 }

@@ -3,27 +3,18 @@
  * client. */
 #pragma once
 
+#include "ngx_hivemind/http/site_request.h"
 #include "ngx_hivemind/routing/load_balancer.h"
-#include "ngx_hivemind/routing/site_rules.h"
 
 #include <ngx_http.h>
 
 #pragma GCC visibility push(hidden)
 
-/* The logins that a request must pass. They can differ after a rewrite or an internal redirect.
- * NULL stands for no login. */
-struct ngx_http_hivemind_logins {
-    const struct hm_site_login *original; /* of the path that the client sent */
-    const struct hm_site_login *current;
-};
-
-/* Call from the pre-access phase. Removes the identity that the client claims, and enforces the
- * logins of `site`. Returns NGX_OK if the request may proceed, NGX_AGAIN while a check runs, or an
- * HTTP status. nginx repeats the phase's handler after each check. */
-ngx_int_t ngx_http_hivemind_require_login(ngx_http_request_t *r, const struct hm_site *site,
-                                          struct ngx_http_hivemind_logins logins);
-/* Returns true if ngx_http_hivemind_require_login has let the request proceed with these arguments,
- * and has never refused it. */
+/* The step that removes the identity that the client claims, and enforces `logins`. Returns
+ * NGX_AGAIN while a check runs. nginx repeats the steps after each check. */
+ngx_int_t ngx_http_hivemind_require_login(struct ngx_http_hivemind_site_request *request);
+/* Returns true if ngx_http_hivemind_require_login has let the request proceed with this site and
+ * these logins, and has never refused it. */
 bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struct hm_site *site,
                                         struct ngx_http_hivemind_logins logins);
 

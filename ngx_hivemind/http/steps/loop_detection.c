@@ -1,6 +1,7 @@
 #include "ngx_hivemind/http/steps/loop_detection.h"
 
 #include "core/base/hash.h"
+#include "ngx_hivemind/http/headers.h"
 #include "ngx_hivemind/process/configuration.h"
 
 #include <endian.h>
@@ -12,24 +13,6 @@
 #define MARK_START "hivemind;round="
 /* Size of a loop detection mark, including the NUL. */
 #define MARK_BYTES (sizeof MARK_START "1;code=" + 16)
-
-inline bool ngx_http_hivemind_has_header(ngx_http_request_t *r, const char *name, const char *text)
-{
-    size_t size = ngx_strlen(name);
-    for (ngx_list_part_t *part = &r->headers_in.headers.part; part; part = part->next) {
-        ngx_table_elt_t *headers = part->elts;
-        for (ngx_uint_t i = 0; i < part->nelts; i++) {
-            ngx_str_t *value = &headers[i].value;
-            if (headers[i].key.len == size &&
-                ngx_strncasecmp(headers[i].key.data, (u_char *)name, size) == 0 &&
-                ngx_strlcasestrn(value->data, value->data + value->len, (u_char *)text,
-                                 ngx_strlen(text) - 1)) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
 
 /* Inserts the mark into an HTTP/1 request, at `position` in its first buffer: nginx expects all
  * headers there. */
@@ -48,23 +31,6 @@ static ngx_int_t insert_mark(ngx_pool_t *pool, ngx_buf_t *head, u_char *position
     return NGX_OK;
 }
 
-/* The memcached module sets no name. */
-static inline bool uses_module(const ngx_http_upstream_t *u, const char *name)
-{
-    return u->conf->module.len == strlen(name) &&
-           memcmp(u->conf->module.data, name, strlen(name)) == 0;
-}
-
-u_char *ngx_http_hivemind_find_request_line_end(const ngx_http_upstream_t *u)
-{
-    if (!uses_module(u, "proxy")) {
-        return NULL;
-    }
-    const ngx_buf_t *head = u->request_bufs->buf;
-    u_char *end = memchr(head->pos, '\r', head->last - head->pos);
-    return end && end - head->pos > 8 && memcmp(end - 8, "HTTP/1.", 7) == 0 ? end : NULL;
-}
-
 /* Adds the marker to a request that nginx has already built. An HTTP/2 request is rebuilt with
  * the marker among the client's headers, which costs 2,000 more instructions than inserting it. */
 static ngx_int_t mark_request(ngx_http_request_t *r, u_char *line_end, char *mark)
@@ -74,7 +40,7 @@ static ngx_int_t mark_request(ngx_http_request_t *r, u_char *line_end, char *mar
     if (line_end) {
         return insert_mark(r->pool, u->request_bufs->buf, line_end, mark);
     }
-    if (!uses_module(u, "proxy") && !uses_module(u, "grpc")) {
+    if (!ngx_http_hivemind_uses_module(u, "proxy") && !ngx_http_hivemind_uses_module(u, "grpc")) {
         return NGX_OK; /* other protocols cannot loop back to nginx */
     }
     ngx_table_elt_t header = {.hash = ngx_hash_key(name, sizeof name - 1),
@@ -90,20 +56,6 @@ static ngx_int_t mark_request(ngx_http_request_t *r, u_char *line_end, char *mar
     return built;
 }
 
-ngx_table_elt_t *ngx_http_hivemind_add_header(ngx_http_request_t *r, const char *name,
-                                              const char *value)
-{
-    ngx_table_elt_t *header = ngx_list_push(&r->headers_out.headers);
-    if (header == NULL) {
-        return NULL;
-    }
-    ngx_memzero(header, sizeof *header);
-    header->hash = 1;
-    header->key = (ngx_str_t){ngx_strlen(name), (u_char *)name};
-    header->value = (ngx_str_t){ngx_strlen(value), (u_char *)value};
-    return header;
-}
-
 /* Rejects a looping request, with a response header that `hivemind announce` recognizes. */
 static ngx_int_t end_loop(ngx_http_request_t *r, const char *service)
 {
@@ -116,7 +68,7 @@ static ngx_int_t end_loop(ngx_http_request_t *r, const char *service)
                   "hivemind: proxy loop: service \"%s\" is nginx itself, which has no \"server\" "
                   "block for \"%V\". Add that block, or announce the application's port",
                   service, &r->headers_in.server);
-    return NGX_DECLINED;
+    return NGX_OK;
 }
 
 /* Returns the marker for a single-digit round: "hivemind;round=1;code=" and 16 digits. Valid
@@ -142,9 +94,13 @@ static char *mark_of(const struct hm_name *service, ngx_uint_t round)
     return mark;
 }
 
-ngx_int_t ngx_http_hivemind_mark(ngx_http_request_t *r, const struct hm_name *service,
-                                 u_char *line_end)
+ngx_int_t ngx_http_hivemind_detect_loop(struct ngx_http_hivemind_upstream_request *request)
 {
+    if (!request->may_exist) {
+        return NGX_OK;
+    }
+    ngx_http_request_t *r = request->r;
+    const struct hm_name *service = &request->peer.target.service;
     ngx_uint_t rounds = 0;
     if (ngx_http_hivemind_has_header(r, "cdn-loop", MARK_START)) {
         for (rounds = ROUNDS_MAX - 1; rounds > 0; rounds--) {
@@ -154,7 +110,8 @@ ngx_int_t ngx_http_hivemind_mark(ngx_http_request_t *r, const struct hm_name *se
         }
     }
     if (rounds == ROUNDS_MAX - 1) {
+        request->is_looping = true;
         return end_loop(r, service->text);
     }
-    return mark_request(r, line_end, mark_of(service, rounds + 1));
+    return mark_request(r, request->line_end, mark_of(service, rounds + 1));
 }

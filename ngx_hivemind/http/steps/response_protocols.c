@@ -1,6 +1,6 @@
 #include "ngx_hivemind/http/steps/response_protocols.h"
 
-#include "core/base/search.h"
+#include "ngx_hivemind/http/upstream_conf.h"
 
 #define UPGRADE      "Upgrade"
 #define EVENT_STREAM "text/event-stream"
@@ -61,12 +61,20 @@ bool ngx_http_hivemind_has_grpc_error(const ngx_http_request_t *r)
            (lists_grpc_error(&response->trailers) || lists_grpc_error(&response->headers));
 }
 
-void ngx_http_hivemind_adapt_response(ngx_http_request_t *r)
+ngx_int_t ngx_http_hivemind_adapt_response(ngx_http_request_t *r)
 {
+    const struct ngx_http_hivemind_upstream_conf *upstream =
+        r->upstream && r->upstream->upstream
+            ? ngx_http_hivemind_get_upstream_conf(r->upstream->upstream)
+            : NULL;
+    if (!upstream || !upstream->balances) {
+        return NGX_OK;
+    }
     if (r->http_version >= NGX_HTTP_VERSION_20) {
         remove_upgrade_header(r);
     }
     if (ngx_http_hivemind_is_event_stream(r)) {
         r->upstream->buffering = 0;
     }
+    return NGX_OK;
 }

@@ -299,5 +299,5 @@ def test_error_reasons_appear_in_the_documented_log_format():
         until("nginx has started", lambda: proxy.cli("status").stdout)
         expect(502, "not_ready", "-", "other.example")
 
-    codes = set(re.findall(r'\{"(\w+)", NGX_HTTP', (ROOT / "ngx_hivemind/http/outcome.c").read_text()))
+    codes = set(re.findall(r'\{"(\w+)", NGX_HTTP', (ROOT / "ngx_hivemind/http/reasons.c").read_text()))
     assert seen - {"-"} == codes == set(re.findall(r"^\| `(\w+)` \| \d{3}", manual, re.M))

@@ -1,0 +1,119 @@
+/* The steps of an HTTP request, in their order. Each row names its file in steps/. A step returns
+ * NGX_OK to pass the request on; any other result ends its table and goes to nginx.
+ *
+ * Before the steps, server_selection.c has chosen the `server` block. */
+#include "ngx_hivemind/http/request_steps.h"
+
+#include "ngx_hivemind/http/site_request.h"
+#include "ngx_hivemind/http/steps/allowlist.h"
+#include "ngx_hivemind/http/steps/backend.h"
+#include "ngx_hivemind/http/steps/connection_reuse.h"
+#include "ngx_hivemind/http/steps/login.h"
+#include "ngx_hivemind/http/steps/loop_detection.h"
+#include "ngx_hivemind/http/steps/name.h"
+#include "ngx_hivemind/http/steps/other_names.h"
+#include "ngx_hivemind/http/steps/path.h"
+#include "ngx_hivemind/http/steps/prefix.h"
+#include "ngx_hivemind/http/steps/redirect.h"
+#include "ngx_hivemind/http/steps/response_headers.h"
+#include "ngx_hivemind/http/steps/response_protocols.h"
+#include "ngx_hivemind/http/steps/route.h"
+#include "ngx_hivemind/http/steps/service.h"
+#include "ngx_hivemind/http/steps/size_limit.h"
+#include "ngx_hivemind/http/upstream_request.h"
+#include "ngx_hivemind/process/shared_memory.h"
+
+static ngx_http_hivemind_site_step check_access;
+
+/* Who may reach a site. These steps run for the site of the request's host, for each other site
+ * that the request names, and again for the site or service of each chosen instance
+ * (target_access.c). */
+static ngx_http_hivemind_site_step *const access_steps[] = {
+    ngx_http_hivemind_check_allowlist, /* allowlist.c: `allow` of the site */
+    ngx_http_hivemind_check_path, /* path.c: the spellings of the path, and `allow` of its routes */
+};
+
+/* 1. The rules of the site. nginx repeats these steps after an internal redirect, and after the
+ * check of a login. A main request without a body skips them while no site has a rule. */
+static ngx_http_hivemind_site_step *const site_steps[] = {
+    ngx_http_hivemind_look_up_name,      /* name.c: the site of the host name */
+    check_access,                        /* the steps above */
+    ngx_http_hivemind_check_other_names, /* other_names.c: the same steps, for the other sites */
+    ngx_http_hivemind_require_login,     /* login.c */
+    ngx_http_hivemind_limit_body,        /* size_limit.c */
+    ngx_http_hivemind_apply_redirects,   /* redirect.c */
+};
+
+/* 2. The way to a backend, after nginx has built the request for an upstream with `hivemind`. */
+static ngx_int_t (*const upstream_steps[])(struct ngx_http_hivemind_upstream_request *request) = {
+    ngx_http_hivemind_select_service,      /* service.c: the service, and tag= and hash= */
+    ngx_http_hivemind_follow_route,        /* route.c: the service and the timeout of the path */
+    ngx_http_hivemind_strip_prefix,        /* prefix.c */
+    ngx_http_hivemind_classify_connection, /* connection_reuse.c */
+    ngx_http_hivemind_detect_loop,         /* loop_detection.c */
+    ngx_http_hivemind_attach_backend,      /* backend.c: an instance for each attempt */
+};
+
+/* 3. The headers of the response, also if no upstream has produced the response. */
+static ngx_int_t (*const response_steps[])(ngx_http_request_t *r) = {
+    ngx_http_hivemind_adapt_response,   /* response_protocols.c: HTTP/2, server-sent events */
+    ngx_http_hivemind_set_site_headers, /* response_headers.c */
+};
+
+/* Runs the steps of a table while they return NGX_OK, and sets `status` to the last result.
+ * Unrolling makes the calls direct. */
+#define RUN_STEPS(steps, argument, status)                                \
+    _Pragma("GCC unroll 16") for (size_t i = 0; i < HM_COUNT(steps); i++) \
+    {                                                                     \
+        if (((status) = (steps)[i](argument)) != NGX_OK) {                \
+            break;                                                        \
+        }                                                                 \
+    }
+
+static ngx_int_t check_access(struct ngx_http_hivemind_site_request *request)
+{
+    ngx_int_t status;
+    RUN_STEPS(access_steps, request, status);
+    return status;
+}
+
+/* Not inline, so that a request without rules does not pay for the stack frame. */
+[[gnu::noinline]] static ngx_int_t apply_site_rules(ngx_http_request_t *r)
+{
+    if (ngx_http_hivemind_is_login_check(r)) {
+        return ngx_http_hivemind_prepare_login_check(r);
+    }
+    struct ngx_http_hivemind_site_request request = {.r = r, .check_access = check_access};
+    ngx_int_t status;
+    RUN_STEPS(site_steps, &request, status);
+    return status == NGX_OK ? NGX_DECLINED : status;
+}
+
+ngx_int_t ngx_http_hivemind_run_site_steps(ngx_http_request_t *r)
+{
+    if (hm_table_has_rules(&ngx_hivemind_table) || r != r->main || ngx_http_hivemind_has_body(r)) {
+        return apply_site_rules(r);
+    }
+    ngx_http_hivemind_skip_site_headers(r);
+    return NGX_DECLINED;
+}
+
+ngx_int_t ngx_http_hivemind_run_upstream_steps(ngx_http_request_t *r,
+                                               ngx_http_upstream_srv_conf_t *us)
+{
+    struct ngx_http_hivemind_upstream_request *request = ngx_http_hivemind_enter_upstream(r, us);
+    if (request == nullptr) {
+        return NGX_ERROR;
+    }
+    request->check_access = check_access;
+    ngx_int_t status;
+    RUN_STEPS(upstream_steps, request, status);
+    return status;
+}
+
+ngx_int_t ngx_http_hivemind_run_response_steps(ngx_http_request_t *r)
+{
+    ngx_int_t status;
+    RUN_STEPS(response_steps, r, status);
+    return status;
+}

@@ -1,0 +1,45 @@
+/* A request at one site: the argument of the site and access steps in request_steps.c. */
+#pragma once
+
+#include "ngx_hivemind/routing/site_rules.h"
+
+#include <ngx_config.h>
+#include <ngx_core.h>
+#include <ngx_http.h>
+
+/* The logins that a request must pass. They can differ after a rewrite or an internal redirect.
+ * NULL stands for no login. */
+struct ngx_http_hivemind_logins {
+    const struct hm_site_login *original; /* of the path that the client sent */
+    const struct hm_site_login *current;
+};
+
+struct ngx_http_hivemind_site_request;
+
+/* Returns NGX_OK if the request may proceed, NGX_AGAIN if nginx must repeat the steps later, or an
+ * HTTP status. ngx_http_hivemind_refuse records the reason for a status. */
+typedef ngx_int_t ngx_http_hivemind_site_step(struct ngx_http_hivemind_site_request *request);
+
+struct ngx_http_hivemind_site_request {
+    ngx_http_request_t *r;
+    /* Runs the access steps, for a step that finds a further site. */
+    ngx_http_hivemind_site_step *check_access;
+    const struct hm_site *site; /* valid until the next lookup of a virtual host */
+    bool has_rules;             /* false: `site` is empty, because no site's rules apply */
+    bool states_login;          /* a site that the request names has the key `login` */
+    struct ngx_http_hivemind_logins logins; /* those of `site` that the path needs */
+};
+
+/* Returns the path that nginx has normalized or rewritten. */
+static inline struct hm_bytes ngx_http_hivemind_get_path(const ngx_http_request_t *r)
+{
+    return (struct hm_bytes){r->uri.data, r->uri.len};
+}
+
+/* Returns true if nginx rejected the request before reading all headers, and `error_page`
+ * continues to process it. The state does not show this for HTTP/0.9 and HTTP/3. */
+static inline bool ngx_http_hivemind_lacks_headers(const ngx_http_request_t *r)
+{
+    return r->main->http_state == NGX_HTTP_READING_REQUEST_STATE &&
+           r->http_version >= NGX_HTTP_VERSION_10 && r->http_version <= NGX_HTTP_VERSION_20;
+}

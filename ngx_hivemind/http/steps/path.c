@@ -1,0 +1,136 @@
+#include "ngx_hivemind/http/steps/path.h"
+
+#include "ngx_hivemind/http/outcome.h"
+#include "ngx_hivemind/http/reasons.h"
+#include "ngx_hivemind/http/steps/allowlist.h"
+#include "ngx_hivemind/routing/prefix_removal.h"
+
+/* Returns NGX_OK if the site's routes allow every interpretation of a path, or an HTTP status.
+ * Adds the logins of the path to `need`. */
+static ngx_int_t check_path(ngx_http_request_t *r, const struct hm_site *site, struct hm_bytes text,
+                            struct hm_login_need *need)
+{
+    uint8_t *buffer = ngx_pnalloc(r->pool, text.size + 1);
+    if (buffer == NULL) {
+        return NGX_HTTP_INTERNAL_SERVER_ERROR;
+    }
+    struct hm_request_path path = hm_request_path_parse(text, buffer);
+    if (path.has_dot_segment) {
+        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                      "hivemind: invalid path: \"%*s\" has routes or a login, so a path cannot "
+                      "contain the segments \".\" and \"..\"",
+                      site->name_size, site->name);
+        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
+    }
+    if (site->has_login) {
+        hm_site_add_logins(&site->declaration, &path, need);
+        need->is_ambiguous |= path.may_have_host;
+    }
+    return ngx_http_hivemind_check_route_allowlists(
+        r, site, hm_site_find_restrictions(&site->declaration, &path));
+}
+
+/* Checks what remains of `text` after `route` has removed its prefix. Returns as check_path. */
+static ngx_int_t check_stripped_path(ngx_http_request_t *r, const struct hm_site *site,
+                                     const struct hm_declared_route *route, struct hm_bytes text,
+                                     struct hm_login_need *need)
+{
+    uint8_t *buffer = ngx_pnalloc(r->pool, 2 * text.size + 1);
+    if (buffer == NULL) {
+        return NGX_HTTP_INTERNAL_SERVER_ERROR;
+    }
+    struct hm_bytes rest;
+    if (!hm_path_remove_prefix(text, route->prefix, buffer, &rest)) {
+        return NGX_OK;
+    }
+    const struct hm_request_path path = hm_request_path_parse(rest, buffer + rest.size);
+    /* Without its prefix, "/api/\host/admin" would look like a host name and the path "/admin",
+     * which avoids the allowlist of a route for "/api/admin". */
+    if (path.may_have_host) {
+        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                      "hivemind: invalid path: after a route has removed its prefix, the path "
+                      "cannot begin with two separators");
+        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
+    }
+    if (site->has_login) {
+        hm_site_add_alias_logins(&site->declaration, route, &path, need);
+    }
+    return ngx_http_hivemind_check_route_allowlists(
+        r, site, hm_site_find_alias_restrictions(&site->declaration, route, &path));
+}
+
+/* Checks a path with and without the prefix that its route removes. Returns as check_path. */
+static ngx_int_t check_path_forms(ngx_http_request_t *r, const struct hm_site *site,
+                                  struct hm_bytes text, struct hm_login_need *need)
+{
+    ngx_int_t status = check_path(r, site, text, need);
+    if (status != NGX_OK || !site->strips) {
+        return status;
+    }
+    const struct hm_declared_route *route =
+        hm_site_find_route(&site->declaration, ngx_http_hivemind_get_path(r));
+    return route && route->strip ? check_stripped_path(r, site, route, text, need) : NGX_OK;
+}
+
+/* Returns true if `error_page` has replaced the URI. A named location keeps the URI. */
+static bool is_error_page(const ngx_http_request_t *r)
+{
+    return !r->valid_unparsed_uri && (r->error_page || r->err_status);
+}
+
+/* Checks the path that the client sent, and the path that nginx has normalized or rewritten. The
+ * configuration decides which of the two paths the backend receives. Returns as check_path. The
+ * needs may be NULL if the site has no login. */
+static ngx_int_t check_routes(ngx_http_request_t *r, const struct hm_site *site,
+                              struct hm_login_need *original_need,
+                              struct hm_login_need *current_need)
+{
+    struct hm_bytes current = {r->uri.data, r->uri.len};
+    struct hm_bytes original = {r->unparsed_uri.data, r->unparsed_uri.len};
+    const uint8_t *query = original.size ? memchr(original.data, '?', original.size) : NULL;
+    if (query) {
+        original.size = (size_t)(query - original.data);
+    }
+    ngx_int_t status = NGX_OK;
+    if (r == r->main && !is_error_page(r) && !hm_bytes_equal(original, current)) {
+        status = check_path_forms(r, site, original, original_need);
+    }
+    return status == NGX_OK ? check_path_forms(r, site, current, current_need) : status;
+}
+
+static bool has_byte(ngx_str_t text, u_char byte)
+{
+    return text.len && memchr(text.data, byte, text.len);
+}
+
+/* Like check_routes, for a site with a login. A login service may read "//admin/health" or
+ * "/health#/../admin" as "/health", so such paths are refused. So is an encoded line break, with
+ * which `$uri` in a directive would add the client's own headers to the backend's request. */
+static ngx_int_t check_login_routes(ngx_http_request_t *r, const struct hm_site *site,
+                                    struct ngx_http_hivemind_logins *logins)
+{
+    struct hm_login_need original = {0}, current = {0};
+    ngx_int_t status = check_routes(r, site, &original, &current);
+    *logins = (struct ngx_http_hivemind_logins){original.login, current.login};
+    bool is_ambiguous = original.is_ambiguous || current.is_ambiguous;
+    bool is_unsafe = has_byte(r->unparsed_uri, '#') || has_byte(r->uri, CR) || has_byte(r->uri, LF);
+    if (status == NGX_OK && (is_ambiguous || is_unsafe || ngx_http_hivemind_lacks_headers(r))) {
+        ngx_log_error(
+            NGX_LOG_ERR, r->connection->log, 0,
+            "hivemind: invalid path: \"%*s\" has a login, so a path cannot contain \"#\" or a "
+            "line break, begin with two separators, or match two different logins",
+            site->name_size, site->name);
+        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
+    }
+    return status;
+}
+
+ngx_int_t ngx_http_hivemind_check_path(struct ngx_http_hivemind_site_request *request)
+{
+    const struct hm_site *site = request->site;
+    if (site->has_login) {
+        return check_login_routes(request->r, site, &request->logins);
+    }
+    return site->declaration.routes_count ? check_routes(request->r, site, nullptr, nullptr)
+                                          : NGX_OK;
+}

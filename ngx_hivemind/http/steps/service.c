@@ -1,0 +1,84 @@
+#include "ngx_hivemind/http/steps/service.h"
+
+#include "ngx_hivemind/common/attempts.h"
+#include "ngx_hivemind/http/client_location.h"
+#include "ngx_hivemind/http/steps/login.h"
+#include "ngx_hivemind/process/shared_memory.h"
+
+bool ngx_http_hivemind_read_target(ngx_http_request_t *r,
+                                   struct ngx_http_hivemind_upstream_conf *upstream,
+                                   struct hm_balance_target *target, ngx_str_t *value)
+{
+    ngx_str_t client;
+    if (ngx_http_complex_value(r, &upstream->value, value) != NGX_OK) {
+        *value = (ngx_str_t)ngx_string("");
+    }
+    bool may_exist = ngx_hivemind_set_target(&upstream->common, *value, target);
+    target->router = upstream->router;
+    target->router.counts = upstream->is_routed ? ngx_hivemind_counts : NULL;
+    if (upstream->client.lengths && /* `router` already has a constant location */
+        ngx_http_complex_value(r, &upstream->client, &client) == NGX_OK) {
+        (void)ngx_http_hivemind_read_client_location(&client, &target->router);
+    }
+    return may_exist;
+}
+
+/* Evaluates tag= and hash=. The response for a tag from a variable is not cached, because the cache
+ * would serve a preview to all clients. */
+static ngx_int_t read_selection(ngx_http_request_t *r,
+                                struct ngx_http_hivemind_upstream_conf *upstream,
+                                struct hm_balance_target *target)
+{
+    ngx_str_t tag, hash;
+    if (ngx_http_complex_value(r, &upstream->tag, &tag) != NGX_OK ||
+        ngx_http_complex_value(r, &upstream->hash, &hash) != NGX_OK) {
+        return NGX_ERROR;
+    }
+    if (tag.len && upstream->tag.lengths) {
+        r->upstream->cacheable = 0;
+    }
+    ngx_hivemind_set_selection(tag, hash, target);
+    return NGX_OK;
+}
+
+/* Disables caching if the cache key cannot distinguish sites. Without `proxy_cache_key`, the key
+ * contains the name of the upstream, which all sites share. */
+static void disable_ambiguous_caching(ngx_http_request_t *r,
+                                      const struct ngx_http_hivemind_upstream_conf *upstream)
+{
+#if (NGX_HTTP_CACHE)
+    static bool reported; /* this worker has logged the warning */
+    if (upstream->value.lengths && r->cache && r->cache->keys.nelts > 1) {
+        r->upstream->cacheable = 0;
+        if (!reported) {
+            ngx_log_error(
+                NGX_LOG_ERR, r->connection->log, 0,
+                "hivemind: responses are not cached, because the cache key is the same for all "
+                "virtual hosts. Set \"proxy_cache_key $scheme://$host$request_uri;\"");
+        }
+        reported = true;
+    }
+#endif
+}
+
+ngx_int_t ngx_http_hivemind_select_service(struct ngx_http_hivemind_upstream_request *request)
+{
+    ngx_http_request_t *r = request->r;
+    struct ngx_http_hivemind_upstream_conf *upstream = request->conf;
+    struct ngx_hivemind_peer *peer = &request->peer;
+    request->may_exist = ngx_http_hivemind_read_target(r, upstream, &peer->target, &peer->value);
+    if (ngx_http_hivemind_is_login_check(r)) {
+        /* A client must not select the instance that checks its login, so tag= and hash= do not
+         * apply. */
+        ngx_http_hivemind_route_login_check(r, &peer->target);
+        request->outcome.has_verdict = ngx_http_hivemind_has_verdict;
+        peer->has_path_route = request->may_exist = true;
+    } else if (upstream->common.tag.data || upstream->common.hash.data) {
+        if (read_selection(r, upstream, &peer->target) != NGX_OK) {
+            return NGX_ERROR;
+        }
+        request->outcome.is_preview = peer->target.tag && upstream->tag.lengths;
+    }
+    disable_ambiguous_caching(r, upstream);
+    return NGX_OK;
+}

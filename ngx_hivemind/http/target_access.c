@@ -1,0 +1,45 @@
+#include "ngx_hivemind/http/target_access.h"
+
+#include "ngx_hivemind/common/attempts.h"
+#include "ngx_hivemind/common/site_lookup.h"
+#include "ngx_hivemind/http/site_request.h"
+#include "ngx_hivemind/http/steps/login.h"
+#include "ngx_hivemind/process/shared_memory.h"
+
+/* Returns the site if it still routes the request to the peer's target, and otherwise NULL. */
+static const struct hm_site *site_of_route(const ngx_http_request_t *r,
+                                           const struct ngx_hivemind_peer *peer)
+{
+    const struct hm_site *site = ngx_hivemind_find_site(peer->value);
+    if (site->generation == peer->route_generation) {
+        return site;
+    }
+    const struct hm_declared_route *route =
+        hm_site_find_route(&site->declaration, ngx_http_hivemind_get_path(r));
+    return route && hm_name_equal(&route->service, &peer->target.service) ? site : NULL;
+}
+
+enum ngx_hivemind_reason
+ngx_http_hivemind_check_target(const struct ngx_http_hivemind_upstream_request *request)
+{
+    ngx_http_request_t *r = request->r;
+    const struct ngx_hivemind_peer *peer = &request->peer;
+    if (!hm_table_has_rules(&ngx_hivemind_table) || ngx_http_hivemind_is_login_check(r)) {
+        return NGX_HIVEMIND_NO_REASON;
+    }
+    const struct hm_site *site = peer->has_path_route
+                                     ? site_of_route(r, peer)
+                                     : ngx_hivemind_find_target_site(&peer->target, peer->value);
+    struct ngx_http_hivemind_site_request at_site = {.r = r, .site = site, .has_rules = true};
+    if (!site || request->check_access(&at_site) != NGX_OK) {
+        return NGX_HIVEMIND_SERVICE_ALLOWLIST;
+    }
+    if (site->has_login && !ngx_http_hivemind_has_passed_login(r, site, at_site.logins)) {
+        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                      "hivemind: the request has not passed the login of \"%*s\". Only requests "
+                      "with that host name can reach the site",
+                      site->name_size, site->name);
+        return NGX_HIVEMIND_LOGIN_SKIPPED;
+    }
+    return NGX_HIVEMIND_NO_REASON;
+}
