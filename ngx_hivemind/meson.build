@@ -23,6 +23,7 @@ nginx_http_names = nginx_both_names + [
   'http/headers.c',
   'http/identity_headers.c',
   'http/location_settings.c',
+  'http/login_check.c',
   'http/module.c',
   'http/outcome.c',
   'http/readiness_page.c',

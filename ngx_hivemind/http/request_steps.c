@@ -4,6 +4,7 @@
  * Before the steps, server_selection.c has chosen the `server` block. */
 #include "ngx_hivemind/http/request_steps.h"
 
+#include "ngx_hivemind/http/login_check.h"
 #include "ngx_hivemind/http/site_request.h"
 #include "ngx_hivemind/http/steps/allowlist.h"
 #include "ngx_hivemind/http/steps/backend.h"

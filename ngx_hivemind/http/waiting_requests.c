@@ -1,6 +1,6 @@
 #include "ngx_hivemind/http/waiting_requests.h"
 
-#include "ngx_hivemind/http/steps/login.h"
+#include "ngx_hivemind/http/login_check.h"
 #include "ngx_hivemind/http/steps/prefix.h"
 #include "ngx_hivemind/http/steps/route.h"
 #include "ngx_hivemind/process/shared_memory.h"

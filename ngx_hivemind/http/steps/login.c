@@ -1,65 +1,24 @@
 #include "ngx_hivemind/http/steps/login.h"
 
-#include "ngx_hivemind/common/attempts.h"
 #include "ngx_hivemind/http/cache_bypass.h"
 #include "ngx_hivemind/http/certificate_selection.h"
 #include "ngx_hivemind/http/client_scheme.h"
 #include "ngx_hivemind/http/headers.h"
 #include "ngx_hivemind/http/identity_headers.h"
+#include "ngx_hivemind/http/login_check.h"
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/reasons.h"
 #include "ngx_hivemind/http/steps/redirect.h"
-#include "ngx_hivemind/protocol/local_config.h"
 
 /* nginx's default limit for a request line is 8k, and the identity provider adds parameters. */
 #define TARGET_BYTES_MAX 6144u
-/* A client waits while nginx discards the body of an answer. At either limit, nginx closes the
- * connection to the login service instead. */
-#define BODY_BYTES_MAX (1024 * 1024)
-#define BODY_WAIT_MS   500
-
-enum stage { STAGE_RUNNING, STAGE_ENDED, STAGE_ADMITTED, STAGE_REFUSED };
-
-/* A check is a cleanup entry of the request's pool, and so survives internal redirects. */
-struct check {
-    enum stage stage;
-    const struct check *previous; /* of the same request; it has admitted the client */
-    struct hm_site_login login;   /* a copy in the pool */
-    uint32_t site;                /* the site's number and traits */
-    unsigned traits;
-    ngx_http_upstream_t *upstream; /* NULL until the check is routed to the login service */
-    ngx_int_t status;              /* for STAGE_REFUSED */
-    ngx_http_post_subrequest_t completion;
-    ngx_event_t body_timer; /* set only while nginx reads the body of the answer */
-};
-
-/* Also the cleanup handler, which identifies the checks in the pool. */
-static void stop_body_timer(void *data)
-{
-    struct check *check = data;
-    if (check->body_timer.timer_set) {
-        ngx_del_timer(&check->body_timer);
-    }
-}
-
-/* Returns the newest check of the main request, or NULL. */
-static struct check *find_check(const ngx_http_request_t *r)
-{
-    for (const ngx_pool_cleanup_t *cleanup = r->pool->cleanup; cleanup; cleanup = cleanup->next) {
-        if (cleanup->handler == stop_body_timer) {
-            return cleanup->data;
-        }
-    }
-    return NULL;
-}
-
 /* Returns true if the newest check has admitted the client, and that or an earlier check was for
  * the login. A login service may decide by the name of the site, so a verdict holds for one site
  * only. */
-static bool is_admitted(const struct check *check, const struct hm_site *site,
-                        const struct hm_site_login *login)
+static bool is_admitted(const struct ngx_http_hivemind_login_check *check,
+                        const struct hm_site *site, const struct hm_site_login *login)
 {
-    for (; check && check->stage == STAGE_ADMITTED; check = check->previous) {
+    for (; check && check->stage == NGX_HIVEMIND_CHECK_ADMITTED; check = check->previous) {
         if (check->site == site->number && hm_site_login_equal(&check->login, login)) {
             return true;
         }
@@ -68,198 +27,14 @@ static bool is_admitted(const struct check *check, const struct hm_site *site,
 }
 
 /* Returns a login that the request has yet to pass, or NULL. */
-static const struct hm_site_login *find_open_login(const struct check *check,
-                                                   const struct hm_site *site,
-                                                   struct ngx_http_hivemind_logins logins)
+static const struct hm_site_login *
+find_open_login(const struct ngx_http_hivemind_login_check *check, const struct hm_site *site,
+                struct ngx_http_hivemind_logins logins)
 {
     if (logins.original && !is_admitted(check, site, logins.original)) {
         return logins.original;
     }
     return logins.current && !is_admitted(check, site, logins.current) ? logins.current : NULL;
-}
-
-/* ---- the subrequest ---- */
-
-static bool copy_text(ngx_pool_t *pool, struct hm_bytes *text)
-{
-    if (text->size == 0) {
-        return true;
-    }
-    text->data = ngx_pstrdup(pool, &(ngx_str_t){text->size, (u_char *)text->data});
-    return text->data != NULL;
-}
-
-static ngx_int_t begin_check(ngx_http_request_t *r, const struct hm_site *site,
-                             const struct hm_site_login *login)
-{
-    static ngx_str_t location = ngx_string(HM_NGINX_LOGIN_LOCATION);
-    const struct check *previous = find_check(r);
-    ngx_pool_cleanup_t *cleanup = ngx_pool_cleanup_add(r->pool, sizeof(struct check));
-    ngx_http_request_body_t *no_body = ngx_pcalloc(r->pool, sizeof *no_body);
-    if (cleanup == NULL || no_body == NULL) {
-        return NGX_HTTP_INTERNAL_SERVER_ERROR;
-    }
-    struct check *check = cleanup->data;
-    *check = (struct check){.stage = STAGE_REFUSED,
-                            .previous = previous,
-                            .login = *login,
-                            .site = site->number,
-                            .traits = site->traits,
-                            .status = NGX_HTTP_INTERNAL_SERVER_ERROR,
-                            .completion = {ngx_http_hivemind_end_login_check, check}};
-    cleanup->handler = stop_body_timer;
-    ngx_http_request_t *subrequest;
-    if (!copy_text(r->pool, &check->login.path) || !copy_text(r->pool, &check->login.sign_in) ||
-        ngx_http_subrequest(r, &location, NULL, &subrequest, &check->completion,
-                            NGX_HTTP_SUBREQUEST_WAITED) != NGX_OK) {
-        return check->status;
-    }
-    subrequest->request_body = no_body;
-    subrequest->header_only = 1; /* begin_body may revoke this */
-    subrequest->error_page = 1;  /* disables `error_page` */
-    check->stage = STAGE_RUNNING;
-    return NGX_AGAIN;
-}
-
-ngx_int_t ngx_http_hivemind_prepare_login_check(ngx_http_request_t *r)
-{
-    const struct check *check = r->post_subrequest->data;
-    const ngx_http_core_loc_conf_t *location =
-        ngx_http_get_module_loc_conf(r, ngx_http_core_module);
-    if (!hm_text_is((struct hm_bytes){location->name.data, location->name.len},
-                    HM_NGINX_LOGIN_LOCATION)) {
-        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
-                      "hivemind: cannot check the login of \"%V\": the server has no \"location "
-                      "= " HM_NGINX_LOGIN_LOCATION "\", or rewrites that path. Include the snippet "
-                      "hivemind-site.conf in the server; see `hivemind help login`",
-                      &r->headers_in.server);
-        return NGX_HTTP_BAD_GATEWAY;
-    }
-    u_char *path = (u_char *)check->login.path.data, *end = path + check->login.path.size;
-    u_char *query = ngx_strlchr(path, end, '?');
-    r->uri = (ngx_str_t){(query ? query : end) - path, path};
-    if (query) {
-        r->args = (ngx_str_t){end - query - 1, query + 1};
-    }
-    return NGX_DECLINED;
-}
-
-void ngx_http_hivemind_route_login_check(ngx_http_request_t *r, struct hm_balance_target *target)
-{
-    struct check *check = r->post_subrequest->data;
-    check->upstream = r->upstream;
-    target->service = check->login.service;
-    target->site = NGX_HIVEMIND_ROUTED_SITE;
-    target->traits = hm_destination_of_route(check->traits).traits;
-}
-
-/* nginx may call this handler more than once. */
-ngx_int_t ngx_http_hivemind_end_login_check(ngx_http_request_t *r, void *data, ngx_int_t result)
-{
-    struct check *check = data;
-    if (check->stage == STAGE_RUNNING) {
-        check->stage = STAGE_ENDED;
-    }
-    stop_body_timer(check);
-    /* An error after complete headers, such as an invalid chunk, would end the client's request. */
-    bool has_answer = check->upstream && check->upstream->header_sent;
-    return result == NGX_ERROR && has_answer ? NGX_OK : result;
-}
-
-/* ---- the body of the answer ---- */
-
-/* Makes nginx end the check as if the body were complete. Unless the body is indeed complete, nginx
- * closes the connection. */
-static void abandon_body(ngx_http_upstream_t *upstream)
-{
-    upstream->length = 0;
-}
-
-static void handle_body_timeout(ngx_event_t *timer)
-{
-    const struct check *check = timer->data;
-    ngx_connection_t *connection = check->upstream->peer.connection;
-    if (connection) { /* NULL if the client has left, and nginx has yet to free the request */
-        abandon_body(check->upstream);
-        ngx_post_event(connection->read, &ngx_posted_events);
-    }
-}
-
-/* Returns true if the answer has a body after which the connection can be reused. */
-static bool has_body_to_discard(const ngx_http_upstream_headers_in_t *answer)
-{
-    bool has_small_body =
-        answer->content_length_n > 0 && answer->content_length_n <= BODY_BYTES_MAX;
-    return !answer->connection_close && (answer->chunked || has_small_body);
-}
-
-/* A server with Nagle's algorithm sends its body only after the headers were acknowledged, and the
- * kernel would delay that acknowledgment by 40 ms. */
-static void acknowledge_headers(const ngx_connection_t *connection)
-{
-    const int on = 1;
-    (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
-}
-
-static void begin_body(ngx_http_request_t *r)
-{
-    struct check *check = r->post_subrequest->data;
-    ngx_http_upstream_t *upstream = check->upstream;
-    /* Without a connection, the headers are those of nginx's own error page. */
-    if (!upstream || !upstream->peer.connection || !has_body_to_discard(&upstream->headers_in)) {
-        return;
-    }
-    if (upstream->buffer.pos == upstream->buffer.last) { /* no byte of the body has arrived */
-        acknowledge_headers(upstream->peer.connection);
-    }
-    r->header_only = 0;
-    upstream->buffering = 0; /* needs neither further buffers nor a file */
-    check->body_timer.handler = handle_body_timeout;
-    check->body_timer.data = check;
-    check->body_timer.log = r->connection->log;
-    ngx_add_timer(&check->body_timer, BODY_WAIT_MS);
-}
-
-static void discard_body(ngx_http_request_t *r, ngx_chain_t *body)
-{
-    for (; body; body = body->next) {
-        body->buf->pos = body->buf->last;
-        body->buf->file_pos = body->buf->file_last;
-    }
-    const struct check *check = r->post_subrequest->data;
-    if (check->body_timer.timer_set && check->upstream->state->response_length > BODY_BYTES_MAX) {
-        abandon_body(check->upstream);
-    }
-}
-
-static ngx_http_output_header_filter_pt next_header_filter;
-static ngx_http_output_body_filter_pt next_body_filter;
-
-static ngx_int_t filter_headers(ngx_http_request_t *r)
-{
-    ngx_int_t result = next_header_filter(r);
-    if (result == NGX_OK && ngx_http_hivemind_is_login_check(r)) {
-        begin_body(r);
-    }
-    return result;
-}
-
-/* Never fails for a check, because nginx would then close the client's connection. */
-static ngx_int_t filter_body(ngx_http_request_t *r, ngx_chain_t *body)
-{
-    if (!ngx_http_hivemind_is_login_check(r)) {
-        return next_body_filter(r, body);
-    }
-    discard_body(r, body);
-    return NGX_OK;
-}
-
-void ngx_http_hivemind_add_login_filters(void)
-{
-    next_header_filter = ngx_http_top_header_filter;
-    ngx_http_top_header_filter = filter_headers;
-    next_body_filter = ngx_http_top_body_filter;
-    ngx_http_top_body_filter = filter_body;
 }
 
 /* ---- the verdict ---- */
@@ -303,7 +78,8 @@ bool ngx_http_hivemind_has_verdict(const ngx_http_upstream_t *upstream)
 
 /* Passes all headers with this name from the login service to the client. Returns false if memory
  * is exhausted. */
-static bool pass_headers(ngx_http_request_t *r, const struct check *check, const char *name)
+static bool pass_headers(ngx_http_request_t *r, const struct ngx_http_hivemind_login_check *check,
+                         const char *name)
 {
     const ngx_list_part_t *part = &check->upstream->headers_in.headers.part;
     for (; part; part = part->next) {
@@ -345,7 +121,8 @@ static ngx_int_t redirect_to_sign_in(ngx_http_request_t *r, struct hm_bytes sign
     return ngx_http_hivemind_redirect(r, NGX_HTTP_MOVED_TEMPORARILY, hm_buf_view(&url), "no-store");
 }
 
-static ngx_int_t ask_for_credentials(ngx_http_request_t *r, const struct check *check)
+static ngx_int_t ask_for_credentials(ngx_http_request_t *r,
+                                     const struct ngx_http_hivemind_login_check *check)
 {
     ngx_int_t status = ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_REQUIRED);
     if (check->login.sign_in.size && r->method == NGX_HTTP_GET &&
@@ -355,14 +132,16 @@ static ngx_int_t ask_for_credentials(ngx_http_request_t *r, const struct check *
     return pass_headers(r, check, "WWW-Authenticate") ? status : NGX_HTTP_INTERNAL_SERVER_ERROR;
 }
 
-static ngx_int_t admit_client(ngx_http_request_t *r, const struct check *check)
+static ngx_int_t admit_client(ngx_http_request_t *r,
+                              const struct ngx_http_hivemind_login_check *check)
 {
     bool is_applied = ngx_http_hivemind_set_identity(r, &check->upstream->headers_in.headers) &&
                       pass_headers(r, check, "Set-Cookie");
     return is_applied ? NGX_OK : NGX_HTTP_INTERNAL_SERVER_ERROR;
 }
 
-static ngx_int_t pass_redirect(ngx_http_request_t *r, const struct check *check)
+static ngx_int_t pass_redirect(ngx_http_request_t *r,
+                               const struct ngx_http_hivemind_login_check *check)
 {
     if (!pass_headers(r, check, "Location") || !pass_headers(r, check, "Set-Cookie")) {
         return NGX_HTTP_INTERNAL_SERVER_ERROR;
@@ -373,7 +152,8 @@ static ngx_int_t pass_redirect(ngx_http_request_t *r, const struct check *check)
                                                               : NGX_HTTP_MOVED_TEMPORARILY;
 }
 
-static ngx_int_t report_failure(ngx_http_request_t *r, const struct check *check)
+static ngx_int_t report_failure(ngx_http_request_t *r,
+                                const struct ngx_http_hivemind_login_check *check)
 {
     ngx_uint_t status = read_status(check->upstream);
     if (status) {
@@ -391,7 +171,8 @@ static ngx_int_t report_failure(ngx_http_request_t *r, const struct check *check
 }
 
 /* Returns NGX_OK, or the status for the client. */
-static ngx_int_t apply_answer(ngx_http_request_t *r, const struct check *check)
+static ngx_int_t apply_answer(ngx_http_request_t *r,
+                              const struct ngx_http_hivemind_login_check *check)
 {
     switch (read_verdict(check->upstream)) {
     case VERDICT_ADMIT:
@@ -453,8 +234,9 @@ static ngx_int_t redirect_to_https(ngx_http_request_t *r)
 bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struct hm_site *site,
                                         struct ngx_http_hivemind_logins logins)
 {
-    const struct check *check = find_check(r);
-    return ngx_http_hivemind_has_trusted_headers(r) && (!check || check->stage == STAGE_ADMITTED) &&
+    const struct ngx_http_hivemind_login_check *check = ngx_http_hivemind_find_login_check(r);
+    return ngx_http_hivemind_has_trusted_headers(r) &&
+           (!check || check->stage == NGX_HIVEMIND_CHECK_ADMITTED) &&
            !find_open_login(check, site, logins);
 }
 
@@ -462,7 +244,7 @@ bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struc
 [[gnu::noinline]] static ngx_int_t enforce_logins(ngx_http_request_t *r, const struct hm_site *site,
                                                   struct ngx_http_hivemind_logins logins)
 {
-    struct check *check = find_check(r);
+    struct ngx_http_hivemind_login_check *check = ngx_http_hivemind_find_login_check(r);
     if (r != r->main) { /* for example, a page that includes a protected page */
         return find_open_login(check, site, logins)
                    ? ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_DENIED)
@@ -471,13 +253,14 @@ bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struc
     if (!ngx_http_hivemind_has_trusted_headers(r) && !ngx_http_hivemind_set_identity(r, NULL)) {
         return NGX_HTTP_INTERNAL_SERVER_ERROR;
     }
-    if (check && check->stage == STAGE_RUNNING) {
+    if (check && check->stage == NGX_HIVEMIND_CHECK_RUNNING) {
         return NGX_AGAIN;
     }
-    if (check && check->stage == STAGE_ENDED) {
+    if (check && check->stage == NGX_HIVEMIND_CHECK_ENDED) {
         check->status = apply_answer(r, check);
-        check->stage = check->status == NGX_OK ? STAGE_ADMITTED : STAGE_REFUSED;
-        if (check->stage == STAGE_REFUSED) {
+        check->stage =
+            check->status == NGX_OK ? NGX_HIVEMIND_CHECK_ADMITTED : NGX_HIVEMIND_CHECK_REFUSED;
+        if (check->stage == NGX_HIVEMIND_CHECK_REFUSED) {
             return check->status;
         }
     }
@@ -490,7 +273,9 @@ bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struc
     }
     ngx_http_hivemind_bypass_cache(r);
     /* `error_page` repeats the phase, but gives a refused client no second check. */
-    return check && check->stage == STAGE_REFUSED ? check->status : begin_check(r, site, login);
+    return check && check->stage == NGX_HIVEMIND_CHECK_REFUSED
+               ? check->status
+               : ngx_http_hivemind_begin_login_check(r, site, login);
 }
 
 ngx_int_t ngx_http_hivemind_require_login(struct ngx_http_hivemind_site_request *request)

@@ -2,6 +2,7 @@
 
 #include "ngx_hivemind/common/attempts.h"
 #include "ngx_hivemind/http/client_location.h"
+#include "ngx_hivemind/http/login_check.h"
 #include "ngx_hivemind/http/steps/login.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
