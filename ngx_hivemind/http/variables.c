@@ -32,19 +32,20 @@ static ngx_int_t get_vhost(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
  * $hivemind_acme_thumbprint, which is only the hash. */
 static ngx_int_t get_proof(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
 {
-    HM_LOCAL(hm_buf, proofs);
-    HM_LOCAL(hm_buf, name);
     struct hm_bytes site = {r->headers_in.server.data, r->headers_in.server.len};
     struct hm_bytes path = {r->uri.data, r->uri.len};
     struct hm_bytes begin = hm_bytes_of_text("/.well-known/acme-challenge/");
-    const char *found = NULL;
-    if (hm_bytes_has_prefix(path, begin)) {
-        hm_buf_printf(&name, " %.*s:%.*s.", HM_TEXT(site), (int)(path.size - begin.size),
-                      (const char *)path.data + begin.size);
-        (void)!hm_certificate_find(&ngx_hivemind_certificates, HM_ROUTE_VHOST,
-                                   hm_bytes_of_text(HM_ACME_RESPONSES_KEY), &proofs);
-        found = strstr(hm_buf_text(&proofs), hm_buf_text(&name));
+    if (!hm_bytes_has_prefix(path, begin)) {
+        *v = (ngx_http_variable_value_t){.valid = 1, .data = (u_char *)""};
+        return NGX_OK;
     }
+    HM_LOCAL(hm_buf, proofs);
+    HM_LOCAL(hm_buf, name);
+    hm_buf_printf(&name, " %.*s:%.*s.", HM_TEXT(site), (int)(path.size - begin.size),
+                  (const char *)path.data + begin.size);
+    (void)!hm_certificate_find(&ngx_hivemind_certificates, HM_ROUTE_VHOST,
+                               hm_bytes_of_text(HM_ACME_RESPONSES_KEY), &proofs);
+    const char *found = strstr(hm_buf_text(&proofs), hm_buf_text(&name));
     ngx_str_t answer = ngx_null_string;
     if (found) {
         found += data ? site.size + strlen(" :") : name.size;
