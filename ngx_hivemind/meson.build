@@ -49,6 +49,7 @@ nginx_http_names = nginx_both_names + [
   'http/steps/route.c',
   'http/steps/service.c',
   'http/steps/size_limit.c',
+  'http/steps/tag_and_hash.c',
   'http/sticky_sessions.c',
   'http/target_access.c',
   'http/timeouts.c',

@@ -21,6 +21,7 @@
 #include "ngx_hivemind/http/steps/route.h"
 #include "ngx_hivemind/http/steps/service.h"
 #include "ngx_hivemind/http/steps/size_limit.h"
+#include "ngx_hivemind/http/steps/tag_and_hash.h"
 #include "ngx_hivemind/http/upstream_request.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
@@ -47,9 +48,10 @@ static ngx_http_hivemind_site_step *const site_steps[] = {
 
 /* 2. The way to a backend, after nginx has built the request for an upstream with `hivemind`. */
 static ngx_int_t (*const upstream_steps[])(struct ngx_http_hivemind_upstream_request *request) = {
-    ngx_http_hivemind_select_service,      /* service.c: the service, and tag= and hash= */
+    ngx_http_hivemind_select_service,      /* service.c: the service of the name */
     ngx_http_hivemind_follow_route,        /* route.c: the service and the timeout of the path */
     ngx_http_hivemind_strip_prefix,        /* prefix.c */
+    ngx_http_hivemind_read_tag_and_hash,   /* tag_and_hash.c */
     ngx_http_hivemind_classify_connection, /* connection_reuse.c */
     ngx_http_hivemind_detect_loop,         /* loop_detection.c */
     ngx_http_hivemind_attach_backend,      /* backend.c: an instance for each attempt */

@@ -24,24 +24,6 @@ bool ngx_http_hivemind_read_target(ngx_http_request_t *r,
     return may_exist;
 }
 
-/* Evaluates tag= and hash=. The response for a tag from a variable is not cached, because the cache
- * would serve a preview to all clients. */
-static ngx_int_t read_selection(ngx_http_request_t *r,
-                                struct ngx_http_hivemind_upstream_conf *upstream,
-                                struct hm_balance_target *target)
-{
-    ngx_str_t tag, hash;
-    if (ngx_http_complex_value(r, &upstream->tag, &tag) != NGX_OK ||
-        ngx_http_complex_value(r, &upstream->hash, &hash) != NGX_OK) {
-        return NGX_ERROR;
-    }
-    if (tag.len && upstream->tag.lengths) {
-        r->upstream->cacheable = 0;
-    }
-    ngx_hivemind_set_selection(tag, hash, target);
-    return NGX_OK;
-}
-
 /* Disables caching if the cache key cannot distinguish sites. Without `proxy_cache_key`, the key
  * contains the name of the upstream, which all sites share. */
 static void disable_ambiguous_caching(ngx_http_request_t *r,
@@ -69,16 +51,9 @@ ngx_int_t ngx_http_hivemind_select_service(struct ngx_http_hivemind_upstream_req
     struct ngx_hivemind_peer *peer = &request->peer;
     request->may_exist = ngx_http_hivemind_read_target(r, upstream, &peer->target, &peer->value);
     if (ngx_http_hivemind_is_login_check(r)) {
-        /* A client must not select the instance that checks its login, so tag= and hash= do not
-         * apply. */
         ngx_http_hivemind_route_login_check(r, &peer->target);
         request->outcome.has_verdict = ngx_http_hivemind_has_verdict;
         peer->has_path_route = request->may_exist = true;
-    } else if (upstream->common.tag.data || upstream->common.hash.data) {
-        if (read_selection(r, upstream, &peer->target) != NGX_OK) {
-            return NGX_ERROR;
-        }
-        request->outcome.is_preview = peer->target.tag && upstream->tag.lengths;
     }
     disable_ambiguous_caching(r, upstream);
     return NGX_OK;

@@ -1,4 +1,4 @@
-/* Finds the service that a request is for, and evaluates the parameters tag=, hash= and client=. */
+/* Finds the service that a request is for, and evaluates the parameter client=. */
 #pragma once
 
 #include "ngx_hivemind/http/upstream_conf.h"

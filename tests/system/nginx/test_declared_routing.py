@@ -165,6 +165,19 @@ def test_declared_routes_respect_previews_and_splits_and_report_problems(sites):
     assert f"{host_of('app')} points to the unknown service api" in sites.control.cli("doctor").stdout
 
 
+def test_a_tag_can_depend_on_the_service_of_the_route(sites):
+    apply(sites.control, site("portal", route("/search", "search")))
+    run_service(sites.hosts[0], "portal", "--tag", "blue")
+    run_service(sites.hosts[0], "search", "--tag", "blue", name="blue")
+    run_service(sites.hosts[1], "search", "--tag", "green", name="green")
+    proxy = sites.proxies[0]
+    proxy.reload_with({"conf.d/tags.conf": f"""map $hivemind_service $color {{ search green; default blue; }}
+        upstream colored {{ hivemind vhost=$host tag=$color; }}
+        server {{ listen 127.0.0.1:{proxy.values['http']}; server_name {host_of('portal')}; location / {{ proxy_pass http://colored; }} }}"""})
+    until("nginx serves the site", lambda: proxy.get(host_of("portal")) == "200 portal /")
+    assert {proxy.get(host_of("portal"), "/search") for _ in range(10)} == {"200 green /search"}
+
+
 def test_the_allowlist_of_a_route_leaves_its_service_usable_as_a_login(sites):
     for service in "crm", "login":
         run_service(sites.hosts[0], service)
