@@ -14,8 +14,8 @@
 #include "ngx_hivemind/process/listening_sockets.h"
 #include "ngx_hivemind/process/local_items.h"
 #include "ngx_hivemind/process/master.h"
-#include "ngx_hivemind/process/saved_table.h"
 #include "ngx_hivemind/process/shared_memory.h"
+#include "ngx_hivemind/process/table_loading.h"
 #include "ngx_hivemind/stream/hidden_clients.h"
 
 #include <ngx_event.h>

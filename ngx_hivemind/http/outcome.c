@@ -1,8 +1,8 @@
 #include "ngx_hivemind/http/outcome.h"
 
 #include "core/base/hash.h"
+#include "ngx_hivemind/http/response_kinds.h"
 #include "ngx_hivemind/http/service_summary.h"
-#include "ngx_hivemind/http/steps/response_protocols.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
 /* Of the responses that are faster, a busy endpoint adds only one per millisecond to the history.

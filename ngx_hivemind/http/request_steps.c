@@ -29,7 +29,7 @@ static ngx_http_hivemind_site_step check_access;
 
 /* Who may reach a site. These steps run for the site of the request's host, for each other site
  * that the request names, and again for the site or service of each chosen instance
- * (target_access.c). */
+ * (target_access.c). TCP and UDP have no steps: their rules are in stream/access.c. */
 static ngx_http_hivemind_site_step *const access_steps[] = {
     ngx_http_hivemind_check_allowlist, /* allowlist.c: `allow` of the site */
     ngx_http_hivemind_check_path, /* path.c: the spellings of the path, and `allow` of its routes */
@@ -46,7 +46,8 @@ static ngx_http_hivemind_site_step *const site_steps[] = {
     ngx_http_hivemind_apply_redirects,   /* redirect.c */
 };
 
-/* 2. The way to a backend, after nginx has built the request for an upstream with `hivemind`. */
+/* 2. The way to a backend, after nginx has built the request for an upstream with `hivemind`. A
+ * request that has waited for its site repeats the route and the prefix (waiting_requests.c). */
 static ngx_int_t (*const upstream_steps[])(struct ngx_http_hivemind_upstream_request *request) = {
     ngx_http_hivemind_select_service,      /* service.c: the service of the name */
     ngx_http_hivemind_follow_route,        /* route.c: the service and the timeout of the path */
@@ -89,6 +90,7 @@ static ngx_int_t check_access(struct ngx_http_hivemind_site_request *request)
     struct ngx_http_hivemind_site_request request = {.r = r, .check_access = check_access};
     ngx_int_t status;
     RUN_STEPS(site_steps, &request, status);
+    HM_ASSERT(status != NGX_DECLINED); /* would admit the request without the remaining steps */
     return status == NGX_OK ? NGX_DECLINED : status;
 }
 

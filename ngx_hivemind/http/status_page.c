@@ -4,6 +4,7 @@
 #include "ngx_hivemind/http/status_scores.h"
 #include "ngx_hivemind/process/shared_memory.h"
 #include "ngx_hivemind/routing/table_json.h"
+#include "ngx_hivemind/routing/table_metrics.h"
 
 ngx_int_t ngx_http_hivemind_send_status(ngx_http_request_t *r)
 {

@@ -10,8 +10,8 @@
 #include "core/io/os/process.h"
 #include "ngx_hivemind/node/feeder.h"
 #include "ngx_hivemind/process/listening_sockets.h"
-#include "ngx_hivemind/process/saved_table.h"
 #include "ngx_hivemind/process/shared_memory.h"
+#include "ngx_hivemind/process/table_loading.h"
 #include "ngx_hivemind/process/watchdog.h"
 #include "ngx_hivemind/routing/table_file_format.h"
 

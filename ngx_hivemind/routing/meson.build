@@ -20,6 +20,7 @@ ngx_table_lib = static_library('hm_ngx_table',
   'table.c',
   'table_file_format.c',
   'table_json.c',
+  'table_metrics.c',
   'table_route.c',
   'table_writer.c',
   dependencies: node)

@@ -1,4 +1,4 @@
-/* The routing table as JSON, and nginx's metrics. */
+/* The routing table as JSON. */
 #pragma once
 
 #include "ngx_hivemind/routing/router_scores.h"
@@ -11,7 +11,3 @@ HM_MUST_USE enum hm_status hm_table_json(const struct hm_table *table, struct hm
 
 /* Appends the figures and scores of instances, the elements of a list. */
 void hm_scores_json(const struct hm_score *scores, size_t count, struct hm_buf *out);
-
-/* Appends the metrics in Prometheus' text format. `counts` may be NULL. */
-void hm_table_metrics(const struct hm_table *table, const struct hm_endpoint_counts *counts,
-                      struct hm_buf *out);

@@ -6,10 +6,9 @@
 
 #define PROXY_AUTHENTICATION_REQUIRED 407
 
-/* "keepalive" does
- * not distinguish HTTP/1 from HTTP/2 (gRPC). With TLS, the SNI name selects the site, and the
- * location's settings determine verification and the client certificate. A connection with NTLM or
- * Negotiate credentials belongs to one client connection. */
+/* "keepalive" does not distinguish HTTP/1 from HTTP/2 (gRPC). With TLS, the SNI name selects the
+ * site, and the location's settings determine verification and the client certificate. A connection
+ * with NTLM or Negotiate credentials belongs to one client connection. */
 uint64_t
 ngx_http_hivemind_hash_connection_kind(const struct ngx_http_hivemind_upstream_request *request)
 {

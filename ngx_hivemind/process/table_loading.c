@@ -1,4 +1,4 @@
-#include "ngx_hivemind/process/saved_table.h"
+#include "ngx_hivemind/process/table_loading.h"
 
 #include "ngx_hivemind/process/shared_memory.h"
 
