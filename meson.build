@@ -132,12 +132,17 @@ if get_option('tests') or get_option('fuzz')
   endif
 endif
 
+# Fails the build if a released message has changed. The script reads only source files, so it also runs in a cross build.
+released_messages = custom_target('released_messages', output: 'released_messages.checked', depfile: 'released_messages.d',
+  input: 'tests/wire/released_messages.py', command: [find_program('python3'), '@INPUT@', '--stamp', '@OUTPUT@'],
+  build_by_default: true)
+
 # `./build.sh` builds the product: everything that is installed, without tests. The demo needs fewer targets.
 demo = [hivemind, modules_so, dns_so, dns_control_so]
 if nginx_module
   demo += ngx_hivemind
 endif
-product = [demo, lite, libhivemind, documents, abi, nginx_addon]
+product = [demo, lite, libhivemind, documents, abi, released_messages, nginx_addon]
 if get_option('b_sanitize') == 'none'
   product += libhivemind_a
 endif
