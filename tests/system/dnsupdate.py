@@ -29,10 +29,10 @@ def message(zone, prerequisites=(), changes=(), zone_type=SOA, zone_class=IN):
             struct.pack("!2H", zone_type, zone_class) + b"".join(prerequisites) + b"".join(changes))
 
 
-def sign(unsigned, key, secret):
+def sign(unsigned, key, secret, clock_offset_s=0):
     """By hmac-sha256; `secret` is in base64."""
     head = wire(key) + struct.pack("!HHI", TSIG, ANY, 0)
-    variables = wire("hmac-sha256") + struct.pack("!Q", int(time.time()))[2:] + struct.pack("!H", 300)
+    variables = wire("hmac-sha256") + struct.pack("!Q", int(time.time()) + clock_offset_s)[2:] + struct.pack("!H", 300)
     covered = unsigned + wire(key) + struct.pack("!HI", ANY, 0) + variables + bytes(4)
     mac = hmac.digest(base64.b64decode(secret), covered, "sha256")
     data = variables + struct.pack("!H", len(mac)) + mac + unsigned[:2] + bytes(4)

@@ -1,0 +1,49 @@
+"""The data directories, backups and saved routing tables of release 2.0.0 and of every later release open, whole.
+tests/README.md describes the fixtures."""
+
+import pytest
+
+from cluster import HIVEMIND
+from fixture_answers import find_differences
+from fixture_cluster import FixtureCluster, run_backends
+from fixture_files import ARCHIVE, FOLDER, SCENARIOS, await_answers, list_scenarios, load_answers, open_scenario
+from paths import NGINX_MODULE
+
+
+@pytest.fixture(scope="module")
+def backends():
+    with run_backends():
+        yield
+
+
+@pytest.mark.large
+@pytest.mark.sanitized_nginx
+@pytest.mark.needs("nginx_module")
+@pytest.mark.namespaces("net")
+@pytest.mark.usefixtures("backends")
+@pytest.mark.parametrize("release, scenario", list_scenarios())
+def test_stored_data_gives_the_recorded_answers(release, scenario):
+    with FixtureCluster(HIVEMIND, NGINX_MODULE) as cluster:
+        open_scenario(cluster, FOLDER / release / ARCHIVE, SCENARIOS[scenario])
+        if differences := await_answers(cluster, load_answers(release, scenario)):
+            pytest.fail("\n".join([f"the data of release {release} is lost or changed:", *differences]), pytrace=False)
+
+
+@pytest.mark.quick
+def test_no_fixture_is_missing():
+    required = {(release, name) for release in ("2.0.0", "2.1.0") for name in ("journal", "snapshot", "backup", "saved_table")}
+    assert {*required, ("2.0.0", "held_backup")} <= set(list_scenarios())
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("actual, is_accepted", [
+    ({"sites": [{"name": "a", "strip": True, "new": 1}], "new": 2}, True),
+    ({"sites": [{"name": "a"}]}, False),
+    ({"sites": [{"name": "b", "strip": True}]}, False),
+    ({"sites": [{"name": "a", "strip": 1}]}, False),
+    ({"sites": [{"name": "a", "strip": True}] * 2}, False),
+    ({"sites": []}, False),
+    (None, False),
+])
+def test_the_comparison_accepts_only_additional_keys(actual, is_accepted):
+    assert (not list(find_differences({"sites": [{"name": "a", "strip": True}]}, actual, ""))) == is_accepted
