@@ -104,6 +104,7 @@ nav:
       - HTTP API: reference/http-api.md
       - Metrics: reference/metrics.md
       - Doctor checks: reference/doctor.md
+      - Notices: reference/notices.md
       - Limits: reference/limits.md
       - Compatibility promise: reference/compatibility.md
       - Known issues: reference/known-issues.md

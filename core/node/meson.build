@@ -78,6 +78,7 @@ node_sources = files(
   'module_site_rules.c',
   'module_sites.c',
   'modules.c',
+  'notices.c',
   'queries/check_status_query.c',
   'queries/health_text.c',
   'queries/instance_listing.c',

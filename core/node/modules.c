@@ -9,6 +9,7 @@
 #include "core/node/host/propagation_report.h"
 #include "core/node/log_management/named_logs.h"
 #include "core/node/member/feature_level.h"
+#include "core/node/notices.h"
 #include "core/node/request_table.h"
 #include "core/node/role_messages.h"
 #include "core/node/runtime/data_directory.h"
@@ -17,6 +18,7 @@
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/roles.h"
 #include "core/private_api/host_calls.h"
+#include "core/private_api/notice_calls.h"
 #include "core/wire/role_request.h"
 
 #include <stddef.h>
@@ -153,6 +155,7 @@ void hm_node_reload(struct hm_node *node, hm_ms now, const struct hm_conf_node *
         node->config.serve_joins = hm_conf_flag(root, "serve_joins");
         node->config.restart_grace_ms = hm_conf_duration(root, "restart_grace");
     }
+    hm_notices_clear(node);
     for (size_t i = 0; i < node->config.module_count; i++) {
         struct hm_module_ctx *ctx = &node->modules[i];
         ctx->section = sections ? sections[i] : NULL;
@@ -181,6 +184,9 @@ static hm_ms modules_deadline(const struct hm_node *node)
 void hm_modules_catalog_changed(void *context, const struct hm_change_note *note)
 {
     struct hm_node *node = context;
+    if (hm_notice_is_outdated_by(note)) {
+        hm_notices_clear(node);
+    }
     HM_MODULES_NOTIFY(node, change, note);
 }
 

@@ -3,6 +3,7 @@
 #include "core/node/role_messages.h"
 
 #include "core/node/log_management/named_logs.h"
+#include "core/node/notices.h"
 #include "core/node/request_table.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"
@@ -96,6 +97,10 @@ enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_requ
                                   "a message for role %s has %zu bytes, but the limit is %u",
                                   parameters->role.text, parameters->body.size,
                                   HM_ROLE_REQUEST_BYTES_MAX);
+        return HM_OK;
+    }
+    if (is_for_us && hm_role_messages_has_role(node, &parameters->role) &&
+        hm_notices_answer_request(node, request, parameters)) {
         return HM_OK;
     }
     if (!ctx || !is_for_us) {

@@ -9,6 +9,7 @@ wire_sources = files(
   'message_printer.c',
   'metrics_text.c',
   'node_conditions.c',
+  'notice.c',
   'role_request.c',
   'secret_requests.c',
 )

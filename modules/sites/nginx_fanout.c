@@ -7,14 +7,20 @@
 #define PAUSE_FIRST_MS 2u
 #define PAUSE_MS_MAX   250u
 
+void hm_nginx_fanout_add(struct hm_nginx_fanout *fanout, const struct hm_module_member *member,
+                         const char *role)
+{
+    HM_APPEND(fanout->targets, fanout->count) = (struct hm_nginx_target){
+        .id = member->id, .name = member->name, .role = role, .pause_ms = PAUSE_FIRST_MS};
+}
+
 void hm_nginx_fanout_init(struct hm_nginx_fanout *fanout, const struct hm_module_ctx *ctx)
 {
     const struct hm_module_member *member;
     *fanout = (struct hm_nginx_fanout){0};
     for (size_t cursor = 0; (member = hm_module_next_member(ctx, &cursor));) {
         if (hm_module_member_has_role(member, HM_NGINX_ROLE)) {
-            HM_APPEND(fanout->targets, fanout->count) = (struct hm_nginx_target){
-                .id = member->id, .name = member->name, .pause_ms = PAUSE_FIRST_MS};
+            hm_nginx_fanout_add(fanout, member, HM_NGINX_ROLE);
         }
     }
 }
@@ -37,7 +43,7 @@ hm_ms hm_nginx_fanout_send(struct hm_nginx_fanout *fanout, struct hm_module_ctx 
 {
     hm_ms now = hm_module_now(ctx), next = HM_NEVER;
     HM_EACH(fanout->targets, fanout->count, target) {
-        const struct hm_outgoing_request request = {HM_NGINX_ROLE, target->id, number, body,
+        const struct hm_outgoing_request request = {target->role, target->id, number, body,
                                                     timeout_ms};
         if (target->is_done || target->request) {
             continue;

@@ -1,5 +1,5 @@
-/* Sends one role request to every nginx node, and repeats the request for each node until the
- * caller accepts a reply. */
+/* Sends one role request to every nginx node or to other chosen nodes, and repeats the request for
+ * each node until the caller accepts a reply. */
 #pragma once
 
 #include <hivemind/module.h>
@@ -9,6 +9,7 @@
 struct hm_nginx_target {
     struct hm_id id;
     struct hm_name name;
+    const char *role;
     uint64_t request; /* the pending request; 0: none */
     hm_ms send_at;
     uint32_t pause_ms;
@@ -23,10 +24,13 @@ struct hm_nginx_fanout {
 
 /* Makes each current member with the role nginx a target. Sends nothing. */
 void hm_nginx_fanout_init(struct hm_nginx_fanout *fanout, const struct hm_module_ctx *ctx);
+/* Makes a member a target in one of its roles. `role` must be static. */
+void hm_nginx_fanout_add(struct hm_nginx_fanout *fanout, const struct hm_module_member *member,
+                         const char *role);
 void hm_nginx_fanout_fini(struct hm_nginx_fanout *fanout);
 
-/* Sends the requests that are due. `number` is an HM_NGINX_REQUEST_*. Returns the time at which the
- * next request is due, or HM_NEVER. */
+/* Sends the requests that are due. `number` is a request of the targets' roles. Returns the time at
+ * which the next request is due, or HM_NEVER. */
 hm_ms hm_nginx_fanout_send(struct hm_nginx_fanout *fanout, struct hm_module_ctx *ctx,
                            uint32_t number, struct hm_bytes body, uint32_t timeout_ms);
 

@@ -6,6 +6,7 @@
 #include "core/io/os/loop_handles.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/runtime/store_requests.h"
+#include "core/private_api/notice_calls.h"
 #include "core/wire/message.h"
 #include "core/wire/setting_review.h"
 #include "ngx_hivemind/https/certificate_orders.h"
@@ -99,11 +100,29 @@ static void on_event(struct hm_module_ctx *, const struct hm_module_event *event
     }
 }
 
+static void take_notices(struct hm_module_ctx *ctx)
+{
+    struct hm_notice notice;
+    for (size_t cursor = 0; hm_notice_slots_take(&only->counts->notices, &cursor, &notice);) {
+        hm_module_raise_notice(ctx, &notice);
+    }
+}
+
+static void discard_notices(void)
+{
+    if (only->counts) {
+        hm_notice_slots_clear(&only->counts->notices);
+    }
+}
+
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     hm_route_builder_mark_outdated(&only->builder, note);
     hm_shared_secret_change(&only->https.secret, note);
     hm_timer_set(only->publish_timer, 0);
+    if (hm_notice_is_outdated_by(note)) {
+        discard_notices();
+    }
     if (note->kind == HM_CHANGE_ALL) {
         only->https.published_index = only->https.version = 0;
     }
@@ -137,6 +156,7 @@ static void rescan_networks(struct hm_feeder *feeder, const struct hm_addr *own)
 
 static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
 {
+    discard_notices(); /* they precede a reload */
     hm_https_start(&only->https, ctx);
     rescan_networks(only, hm_module_address(ctx));
     return HM_OK;
@@ -384,6 +404,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     if (only->counts) {
         publish_router_inputs(ctx);
+        take_notices(ctx);
         hm_endpoint_counts_sample(only->counts, uv_now(only->loop));
     }
     rescan_networks(only, hm_module_address(ctx));

@@ -5,6 +5,7 @@
 #include "core/base/location.h"
 #include "core/wire/metrics_text.h"
 #include "ngx_hivemind/routing/counter_table.h"
+#include "ngx_hivemind/routing/notice_slots.h"
 #include "ngx_hivemind/routing/page_times.h"
 #include "ngx_hivemind/routing/shared_state.h"
 
@@ -30,6 +31,7 @@ struct hm_endpoint_counts {
     uint64_t round;
     struct hm_failure_cache known;
     struct hm_page_times pages;
+    struct hm_notice_slots notices;
 };
 
 /* Returns the key of an endpoint in `endpoints`. `hash` is the hash of the service name. */

@@ -15,7 +15,7 @@ struct hm_name hm_neighbor_name(const struct hm_neighbor *neighbor);
 void hm_neighbor_append(const struct hm_neighbor *neighbor, struct hm_buf *out);
 
 /* docs/reference/doctor.md describes each check. */
-hm_doctor_run hm_check_links, hm_check_site_settings, hm_check_unadmitted;
+hm_doctor_run hm_check_links, hm_check_notices, hm_check_site_settings, hm_check_unadmitted;
 hm_doctor_run hm_check_configuration, hm_check_key_file, hm_check_data_directory,
     hm_check_disk_space, hm_check_disk_writable, hm_check_address, hm_check_port, hm_check_running,
     hm_check_packages, hm_check_restart, hm_check_join_names, hm_check_cluster_key, hm_check_udp,

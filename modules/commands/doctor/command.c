@@ -2,6 +2,7 @@
 #include "core/base/memory.h"
 #include "core/programs/hivemind/framework/help_topics.h"
 #include "modules/commands/doctor/checks.h"
+#include "modules/commands/doctor/notices.h"
 #include "modules/commands/lib/hooks/extension.h"
 
 #include <stdio.h>
@@ -46,6 +47,7 @@ static const struct hm_doctor_check checks[] = {
     {"services", hm_check_services},
     {"unadmitted-nodes", hm_check_unadmitted},
     {"site-settings", hm_check_site_settings},
+    {"notices", hm_check_notices},
     {"backups", hm_check_backups},
 };
 
@@ -196,6 +198,7 @@ static void print_findings(const struct hm_doctor *doctor, size_t passed)
         print_indented(&finding->fix, "    ");
         printf("\n");
     }
+    hm_doctor_print_notices(doctor);
     print_remarks(&doctor->notes, "note");
     print_remarks(&doctor->skipped, "not checked");
     printf("%s%s: ", *doctor->file ? doctor->file : "this machine",
@@ -242,12 +245,12 @@ static void print_json(const struct hm_doctor *doctor, const struct check_list *
             json_array_append_new(passed, json_string(check->name));
         }
     }
-    hm_json_print(json_pack("{s:o*, s:o, s:o, s:o, s:o, s:o}", "file",
-                            *doctor->file ? json_string(doctor->file) : json_null(), "pid",
-                            doctor->pid ? json_integer(doctor->pid) : json_null(), "findings",
-                            findings, "passed", passed, "notes",
-                            remarks_json(&doctor->notes, "what"), "skipped",
-                            remarks_json(&doctor->skipped, "why")));
+    hm_json_print(json_pack(
+        "{s:o*, s:o, s:o, s:o, s:o, s:o, s:o}", "file",
+        *doctor->file ? json_string(doctor->file) : json_null(), "pid",
+        doctor->pid ? json_integer(doctor->pid) : json_null(), "findings", findings, "passed",
+        passed, "notes", remarks_json(&doctor->notes, "what"), "skipped",
+        remarks_json(&doctor->skipped, "why"), "notices", hm_doctor_describe_notices(doctor)));
 }
 
 /* ---- the command ---- */

@@ -12,6 +12,7 @@ module = {
     'neighbor_table.c',
     'neighbors.c',
     'network.c',
+    'notices.c',
     'pause_history.c',
     'pauses.c',
     'process.c',

@@ -1,10 +1,11 @@
 /* The `control` role. The core implements the replicated log; this module defines the role's
- * configuration, and dispatches its requests: traffic splits, declared sites, reviews of settings
- * and traffic figures. */
+ * configuration, and dispatches its requests: traffic splits, declared sites, reviews of settings,
+ * traffic figures and notices. */
 #include "core/node/role_messages.h"
 #include "core/private_api/availability_calls.h"
 #include "core/service/traffic_split.h"
 #include "core/wire/departure_requests.h"
+#include "core/wire/notice.h"
 #include "core/wire/recovery_requests.h"
 #include "core/wire/setting_review.h"
 #include "core/wire/site_requests.h"
@@ -12,6 +13,7 @@
 #include "modules/modules.h"
 #include "modules/roles/control/control_settings.h"
 #include "modules/roles/control/departure_listing.h"
+#include "modules/roles/control/notice_collector.h"
 #include "modules/roles/control/short_lived_tokens.h"
 #include "modules/sites/declared/announcement_review.h"
 #include "modules/sites/declared/login_support.h"
@@ -28,6 +30,7 @@ struct control_role {
     struct hm_split_requests splits; /* must be the first member */
     struct hm_traffic_collector traffic;
     struct hm_site_requests sites;
+    struct hm_notice_collector notices;
 };
 
 static const struct hm_request_type request_types[] = {
@@ -54,6 +57,7 @@ static const struct hm_request_type request_types[] = {
     {HM_DEPARTURES_REQUEST, "list departed machines", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_VERIFIED_MEMBERS_REQUEST, "verify members", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SHORT_LIVED_TOKENS_REQUEST, "list short-lived tokens", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NOTICES_COLLECT_REQUEST, "collect notices", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
 
@@ -61,6 +65,12 @@ static void change_sites(struct hm_module_ctx *ctx, const struct hm_role_request
 {
     struct control_role *role = hm_module_state(ctx);
     hm_site_requests_on_change(&role->sites, ctx, request);
+}
+
+static void collect_notices(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    struct control_role *role = hm_module_state(ctx);
+    hm_notice_collector_on_request(&role->notices, ctx, request);
 }
 
 /* The requests that are refused while this node does not have the cluster's state. */
@@ -84,6 +94,7 @@ static const struct state_request {
     {HM_REPLACEMENT_REVIEW_REQUEST, hm_announcement_review_on_request},
     {HM_BROKEN_ROUTES_REQUEST, hm_broken_routes_on_request},
     {HM_SETTING_REVIEW_REQUEST, hm_setting_review_on_request},
+    {HM_NOTICES_COLLECT_REQUEST, collect_notices},
 };
 
 static void handle_with_state(struct hm_module_ctx *ctx, const struct hm_role_request *request)
@@ -150,6 +161,7 @@ static void on_reply(struct hm_module_ctx *ctx, uint64_t id, const struct hm_rep
     hm_split_requests_on_reply(ctx, id, reply);
     hm_site_requests_on_reply(&role->sites, ctx, id, reply);
     hm_traffic_collector_on_reply(&role->traffic, ctx, id, reply);
+    hm_notice_collector_on_reply(&role->notices, ctx, id, reply);
 }
 
 static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
@@ -157,6 +169,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     struct control_role *role = hm_module_state(ctx);
     hm_ms due_at = hm_split_requests_tick(ctx, now);
     due_at = hm_min(due_at, hm_site_requests_tick(&role->sites, ctx));
+    due_at = hm_min(due_at, hm_notice_collector_tick(&role->notices, ctx));
     hm_module_wake(ctx, hm_min(due_at, hm_traffic_collector_tick(&role->traffic, ctx)));
 }
 
@@ -166,6 +179,7 @@ static void on_fini(struct hm_module_ctx *ctx)
     hm_split_requests_fini(ctx);
     hm_site_requests_fini(&role->sites);
     hm_traffic_collector_fini(&role->traffic);
+    hm_notice_collector_fini(&role->notices);
 }
 
 static const char *const provided_roles[] = {"control", NULL};

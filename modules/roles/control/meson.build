@@ -10,6 +10,7 @@ module = {
     'control_role.c',
     'control_settings.c',
     'departure_listing.c',
+    'notice_collector.c',
     'short_lived_tokens.c',
     'upgrade_command.c',
   ),

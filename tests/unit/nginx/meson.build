@@ -3,6 +3,7 @@ unit_tests += [
   ['ngx_counts', files('test_ngx_counts.c'), [ngx_table, base]],
   ['ngx_declared', files('test_ngx_declared.c'), [ngx_table, node]],
   ['ngx_growth', files('test_ngx_growth.c'), [ngx_table, node]],
+  ['ngx_notices', files('test_ngx_notices.c'), [ngx_table, node]],
   ['ngx_paths', files('test_ngx_paths.c'), [ngx_table, node]],
   ['ngx_retries', files('test_ngx_retries.c'), [ngx_table, base]],
   ['ngx_routes', files('test_ngx_routes.c'), [ngx_table, node]],

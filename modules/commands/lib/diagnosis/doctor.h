@@ -115,6 +115,7 @@ struct hm_doctor {
     struct hm_findings problems;
     struct hm_findings skipped;   /* why checks were incomplete */
     struct hm_findings notes;     /* conditions that may be intentional */
+    struct hm_bytes notices;      /* the reply to HM_NOTICES_COLLECT_REQUEST, in `arena` */
     size_t cluster_warning_count; /* notes that are in the list of cluster problems */
 };
 

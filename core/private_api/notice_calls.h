@@ -1,0 +1,16 @@
+/* Lets a bundled module raise notices, and lets the role `control` collect them. */
+#pragma once
+
+#include "core/wire/notice.h"
+
+#include <hivemind/module.h>
+
+/* Adds the count of a notice from hm_notice_make to this node's notice for the same rule and site.
+ * The node clears its notices before it calls the hook `reload`, and before it calls `change` for
+ * a declared site. A module raises the notices that need no request again from those hooks. */
+void hm_module_raise_notice(struct hm_module_ctx *ctx, const struct hm_notice *notice);
+/* Returns true for the change of a declared site. */
+[[nodiscard]] bool hm_notice_is_outdated_by(const struct hm_change_note *note);
+/* Returns true if the member's release answers HM_NOTICES_REQUEST. */
+[[nodiscard]] bool hm_module_member_has_notices(const struct hm_module_ctx *ctx,
+                                                const struct hm_id *id);

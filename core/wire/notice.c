@@ -1,0 +1,112 @@
+#include "core/wire/notice.h"
+
+#include "core/base/ids.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* docs/reference/notices.md lists the rules. */
+const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
+    [HM_NOTICE_DATASET_ROWS] =
+        {
+            .code = "dataset_rows",
+            .role = "http",
+            .log_level = HM_LOG_WARN,
+            .effect = "the node refused to serve dataset rows, because it has no API tokens",
+            .remedy = "set http.tokens to a file with this line, and restart the node",
+            .template = "* read",
+            .opens = "every local user of that machine can then read all rows. To admit only "
+                     "one application, give it a token instead (see `hivemind help http-api`)",
+        },
+};
+
+static bool is_harmless(uint8_t byte)
+{
+    bool is_letter = (byte | 0x20) >= 'a' && (byte | 0x20) <= 'z';
+    return is_letter || (byte >= '0' && byte <= '9') || (byte != 0 && strchr("/.-_%", byte));
+}
+
+/* The result is a fixed point, so a path can pass through several nodes. */
+static void escape_path(struct hm_bytes target, char path[static HM_NOTICE_PATH_BYTES])
+{
+    static constexpr char ellipsis[] = "...";
+    size_t used = 0;
+    for (size_t i = 0; i < target.size && target.data[i] != '?'; i++) {
+        char text[sizeof "%XX"] = {(char)target.data[i]};
+        if (!is_harmless(target.data[i])) {
+            snprintf(text, sizeof text, "%%%02X", target.data[i]);
+        }
+        for (const char *character = text; *character; character++) {
+            if (used == HM_NOTICE_PATH_BYTES - 1) {
+                memcpy(path + HM_NOTICE_PATH_BYTES - sizeof ellipsis, ellipsis, sizeof ellipsis);
+                return;
+            }
+            path[used++] = *character;
+        }
+    }
+    path[used] = '\0';
+}
+
+struct hm_notice hm_notice_make(enum hm_notice_rule rule, struct hm_bytes site, struct hm_addr peer,
+                                struct hm_bytes target)
+{
+    struct hm_notice notice = {.count = 1, .rule = rule, .peer = peer};
+    notice.peer.port = 0;
+    if (site.size < sizeof notice.site && hm_name_is_vhost(site)) {
+        memcpy(notice.site, site.data, site.size);
+    }
+    escape_path(target, notice.path);
+    return notice;
+}
+
+void hm_notice_write(struct hm_buf *out, const struct hm_notice *notice)
+{
+    hm_wire_put_u8(out, notice->rule);
+    hm_wire_put_u64(out, notice->count);
+    hm_wire_put_bytes(out, hm_bytes_of_text(notice->site));
+    hm_wire_put_addr(out, notice->peer);
+    hm_wire_put_bytes(out, hm_bytes_of_text(notice->path));
+}
+
+static bool has_more(const struct hm_reader *in)
+{
+    return !in->bad && hm_reader_left(in) > 0;
+}
+
+bool hm_notice_read(struct hm_reader *in, struct hm_notice *out)
+{
+    while (has_more(in)) {
+        uint8_t rule = hm_wire_get_u8(in);
+        uint64_t count = hm_wire_get_at_most(in, INT64_MAX);
+        struct hm_bytes site = hm_wire_get_sized(in, HM_NOTICE_SITE_BYTES - 1);
+        struct hm_addr peer = hm_wire_get_addr(in);
+        struct hm_bytes path = hm_wire_get_sized(in, HM_NOTICE_PATH_BYTES - 1);
+        if (!in->bad && rule < HM_NOTICE_RULE_COUNT) {
+            *out = hm_notice_make(rule, site, peer, path);
+            out->count = count;
+            return true;
+        }
+    }
+    return false;
+}
+
+void hm_notice_report_write(struct hm_buf *out, const struct hm_notice_report *report)
+{
+    hm_wire_put_name(out, report->node);
+    hm_wire_put_flag(out, report->has_responded);
+    hm_wire_put_bytes(out, report->notices);
+}
+
+bool hm_notice_report_read(struct hm_reader *in, struct hm_notice_report *out)
+{
+    if (!has_more(in)) {
+        return false;
+    }
+    struct hm_notice_report report = {.node = hm_wire_get_name(in)};
+    report.has_responded = hm_wire_get_flag(in);
+    report.notices = hm_wire_get_bytes(in);
+    if (!in->bad) {
+        *out = report;
+    }
+    return !in->bad;
+}
