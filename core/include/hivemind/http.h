@@ -117,6 +117,9 @@ struct hm_http_path {
     bool has_raw_body;
     /* Changes are application data, which is too frequent for the audit log. */
     bool is_unaudited;
+    /* The response has store rows, which a node without a token file does not serve. For the module
+     * `store`. The field uses padding, so the layout of ABI 16 is unchanged. */
+    bool returns_rows;
     /* Builds the message to the role. To reject the request, returns false and puts a message
      * without a final period in `error`; the client receives status 400. */
     bool (*encode)(const struct hm_http_input *input, struct hm_http_message *message,

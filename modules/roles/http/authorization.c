@@ -5,6 +5,7 @@
 #include "core/io/os/interface_addresses.h"
 #include "core/service/check_tag.h"
 #include "core/service/tags.h"
+#include "core/wire/notice.h"
 #include "modules/roles/host/container_check.h"
 #include "modules/roles/http/instance_ids.h"
 #include "modules/roles/http/request_target.h"
@@ -109,6 +110,25 @@ static bool has_tokens(struct hm_http_api *api)
 const char *hm_http_find_untrusted(struct hm_http_api *api, const struct hm_http_request *request)
 {
     return has_tokens(api) ? NULL : anonymous_refusal(request);
+}
+
+/* Every control node has an API, so tokens on one node would otherwise protect no row. */
+bool hm_http_may_return_rows(struct hm_http_call *call)
+{
+    struct hm_http_api *api = call->api;
+    if (!call->route->returns_rows || has_tokens(api)) {
+        return true;
+    }
+    struct hm_notice *notice = hm_alloc(1, sizeof *notice);
+    *notice =
+        hm_notice_make(HM_NOTICE_DATASET_ROWS, (struct hm_bytes){}, hm_http_client(call->request),
+                       hm_bytes_of_text(call->request->target));
+    bool is_posted = api->post(api->ctx, api->node->raise_notice, notice);
+    HM_ASSERT(is_posted); /* the simulator has no server */
+    const struct hm_notice_rule_row *row = &hm_notice_rules[HM_NOTICE_DATASET_ROWS];
+    hm_http_refuse(call, 403, "%s; %s: `%s`. Caution: %s", row->effect, row->remedy, row->template,
+                   row->opens);
+    return false;
 }
 
 bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_permission right)

@@ -1,4 +1,5 @@
 /* The `http` role, which runs the HTTP thread's queries on the node's thread. */
+#include "core/private_api/notice_calls.h"
 #include "modules/roles/http/all_routes.h"
 #include "modules/roles/http/api.h"
 #include "modules/roles/http/listener.h"
@@ -233,7 +234,16 @@ static void log_change(struct hm_module_ctx *ctx, void *line)
     hm_free(line);
 }
 
-static const struct hm_http_node node_functions = {query_node, add_waiting, log_change};
+static void raise_notice(struct hm_module_ctx *ctx, void *notice)
+{
+    if (ctx) {
+        hm_module_raise_notice(ctx, notice);
+    }
+    hm_free(notice);
+}
+
+static const struct hm_http_node node_functions = {query_node, add_waiting, log_change,
+                                                   raise_notice};
 
 /* ---- events of the node ---- */
 

@@ -501,7 +501,8 @@ static bool admit_request(struct hm_http_call *call, struct hm_http_target *targ
         hm_http_refuse(call, 400, "%.*s", HM_TEXT(why));
         return false;
     }
-    return find_route(call, target) && hm_http_is_allowed(call, call->route->right);
+    return find_route(call, target) && hm_http_is_allowed(call, call->route->right) &&
+           hm_http_may_return_rows(call);
 }
 
 static void dispatch_request(struct hm_http_call *call, bool shares)
@@ -626,7 +627,7 @@ static bool may_still_read(struct hm_http_call *call)
 {
     static const struct hm_http_grant nothing = {.right = HM_HTTP_PUBLIC};
     if (call->route->right != HM_HTTP_READ || still_has_right(call, HM_HTTP_READ)) {
-        return true;
+        return hm_http_may_return_rows(call);
     }
     call->grant = &nothing;
     return hm_http_is_allowed(call, HM_HTTP_READ);

@@ -66,6 +66,7 @@ struct hm_http_node {
     void (*await)(struct hm_module_ctx *ctx, void *wait); /* a struct hm_http_wait */
     /* Writes an audit log line. `line` is a string. */
     void (*log)(struct hm_module_ctx *ctx, void *line);
+    void (*raise_notice)(struct hm_module_ctx *ctx, void *notice); /* a struct hm_notice */
 };
 
 struct hm_http_api;
@@ -206,6 +207,9 @@ void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
 const char *hm_http_find_untrusted(struct hm_http_api *api, const struct hm_http_request *request);
 /* Checks that the client has the permission `right`. Returns false after rejecting the request. */
 bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_permission right);
+/* Returns false, after refusing the request and raising a notice, if the call's route returns store
+ * rows and the node has no token file. */
+[[nodiscard]] bool hm_http_may_return_rows(struct hm_http_call *call);
 /* Makes the call's further queries depend on the limits of scope_limits.h for `service`, whose
  * lists must stay valid until the call ends. Has no effect if the token covers all services. */
 void hm_http_limit_registration(struct hm_http_call *call, const struct hm_service *service,

@@ -262,9 +262,11 @@ void hm_http_document(const struct hm_http_route *const *routes, struct hm_buf *
                                     "\n");
         } else {
             hm_buf_printf(out,
-                          " Required permission: `%s`.\n"
+                          " Required permission: `%s`.%s\n"
                           "\n",
-                          hm_http_permission_name(route->right));
+                          hm_http_permission_name(route->right),
+                          route->returns_rows ? " A node without a token file returns status 403."
+                                              : "");
         }
         put_parameters(route, out);
         hm_buf_printf(out, "    $ curl %s\n    %s\n%s", route->example, route->answer,

@@ -20,6 +20,7 @@ struct hm_http_route {
     bool raw;
     bool checks_scope; /* the handler compares the token's scope with everything that it changes */
     bool is_unaudited; /* application data, whose many writes would flood the audit log */
+    bool returns_rows; /* refused on a node without a token file */
     const char *help;  /* a sentence without the final period */
     /* The parameters in the path, in the query of the URL, and in the body, which is one JSON
      * object. */

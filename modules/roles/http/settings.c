@@ -9,7 +9,7 @@ static const struct hm_conf_key keys[] = {
      .help = "listen address of the HTTP API and web UI; the default port is 8610. A non-loopback "
              "address requires `tokens`. For TLS, use nginx as a reverse proxy"},
     {"tokens", HM_CONF_PATH, .is_secret_file = true, .live = true,
-     .absent = "read-only access without authentication",
+     .absent = "read-only access without authentication, except to store rows",
      .help =
          "file with one line `TOKEN PERMISSION [SCOPE..]` per client; PERMISSION is read, "
          "announce, write or admin. The file must be owned by the node's user and have mode 0600"},

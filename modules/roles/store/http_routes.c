@@ -351,6 +351,7 @@ static const struct hm_http_path paths[] = {
         .encode = encode_read,
         .decode = decode_read,
         .stream = &changes_stream,
+        .returns_rows = true,
         .optional_keys = "row more",
         .example = "\"$URL/store/blog?prefix=user:&last=20\"",
         .response =
@@ -383,6 +384,7 @@ static const struct hm_http_path paths[] = {
         .encode = encode_read,
         .decode = decode_read,
         .stream = &changes_stream,
+        .returns_rows = true,
         .optional_keys = "row more",
         .example = "$URL/store/blog/user:ann",
         .response =

@@ -24,7 +24,10 @@ def admit_forger(cluster, roles):
 def admit_api(cluster):
     """Returns a function that gives the status and the text of the answer to a GET."""
     port, = free_ports(1)
-    cluster.admit("api", "host, http", f"http: {{listen: '127.0.0.1:{port}', consul: yes}}\n")
+    tokens = cluster.dir / "api.tokens"
+    tokens.touch(0o600)
+    tokens.write_text("* read\n")
+    cluster.admit("api", "host, http", f"http: {{listen: '127.0.0.1:{port}', consul: yes, tokens: {tokens}}}\n")
 
     def get(path, timeout=10, **headers):
         try:

@@ -94,7 +94,7 @@ static void forget(struct hm_module_ctx *ctx, void *bytes)
     hm_free(bytes);
 }
 
-static const struct hm_http_node node = {answer, end_wait, forget};
+static const struct hm_http_node node = {answer, end_wait, forget, forget};
 
 static bool run_at_once(struct hm_module_ctx *ctx, void (*run)(struct hm_module_ctx *, void *),
                         void *argument)

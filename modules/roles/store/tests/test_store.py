@@ -54,7 +54,11 @@ def test_queries_of_disconnected_clients_are_not_started(transport):
     endless = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT max(x) FROM n"
     port, http_port = free_ports(2)
     with Cluster() as cluster, ThreadPoolExecutor(1) as pool:
-        node = cluster.add("s1", port, "control, store, http", f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{http_port}'}}\n").start()
+        tokens = cluster.dir / "tokens"
+        tokens.touch(0o600)
+        tokens.write_text("* read\n")
+        node = cluster.add("s1", port, "control, store, http",
+                           f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{http_port}', tokens: {tokens}}}\n").start()
         until("the node is healthy", node.is_healthy)
         run(node, "create", "blog")
         run(node, "set", "blog", "a", "x=1")
