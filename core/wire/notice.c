@@ -18,6 +18,20 @@ const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
             .opens = "every local user of that machine can then read all rows. To admit only "
                      "one application, give it a token instead (see `hivemind help http-api`)",
         },
+    [HM_NOTICE_FORWARDING_HEADERS] =
+        {
+            .code = "forwarding_headers",
+            .role = "nginx",
+            .log_level = HM_LOG_ERROR, /* nginx hides lower levels by default */
+            .effect = "nginx removed X-Forwarded-For or similar headers of a public peer, so the "
+                      "application sees that peer as the client",
+            .remedy = "list each network that your CDN or proxy publishes, in a file in "
+                      "/etc/nginx/conf.d on every nginx machine, and reload nginx",
+            .template = "set_real_ip_from PEER; real_ip_header X-Forwarded-For;",
+            .opens = "PEER can then state any client address, and nginx's `allow` and the "
+                     "allowlists see that address. Never use 0.0.0.0/0 or ::/0, which opens every "
+                     "allowlist",
+        },
 };
 
 static bool is_harmless(uint8_t byte)

@@ -16,6 +16,7 @@ constexpr uint32_t HM_NOTICES_COLLECT_REQUEST = 0x4e01;
 /* The numbers travel between nodes: only append. */
 enum hm_notice_rule : uint8_t {
     HM_NOTICE_DATASET_ROWS,
+    HM_NOTICE_FORWARDING_HEADERS,
     HM_NOTICE_RULE_COUNT,
 };
 

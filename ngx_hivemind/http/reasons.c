@@ -6,6 +6,7 @@ static const struct {
 } reasons[] = {
     [NGX_HIVEMIND_NO_REASON] = {"", NGX_OK},
     [NGX_HIVEMIND_INVALID_PATH] = {"invalid_path", NGX_HTTP_BAD_REQUEST},
+    [NGX_HIVEMIND_INVALID_HOST] = {"invalid_host", NGX_HTTP_BAD_REQUEST},
     [NGX_HIVEMIND_TOO_MANY_HOSTS] = {"too_many_hosts", NGX_HTTP_BAD_REQUEST},
     [NGX_HIVEMIND_SITE_ALLOWLIST] = {"site_allowlist", NGX_HTTP_FORBIDDEN},
     [NGX_HIVEMIND_ROUTE_ALLOWLIST] = {"route_allowlist", NGX_HTTP_FORBIDDEN},

@@ -9,6 +9,8 @@
 #include "ngx_hivemind/http/steps/allowlist.h"
 #include "ngx_hivemind/http/steps/backend.h"
 #include "ngx_hivemind/http/steps/connection_reuse.h"
+#include "ngx_hivemind/http/steps/forwarding_headers.h"
+#include "ngx_hivemind/http/steps/host_syntax.h"
 #include "ngx_hivemind/http/steps/login.h"
 #include "ngx_hivemind/http/steps/loop_detection.h"
 #include "ngx_hivemind/http/steps/name.h"
@@ -36,9 +38,11 @@ static ngx_http_hivemind_site_step *const access_steps[] = {
 };
 
 /* 1. The rules of the site. nginx repeats these steps after an internal redirect, and after the
- * check of a login. A main request without a body skips them while no site has a rule. */
+ * check of a login. A main request with a valid Host header and without a body skips them while no
+ * site has a rule. */
 static ngx_http_hivemind_site_step *const site_steps[] = {
     ngx_http_hivemind_look_up_name,      /* name.c: the site of the host name */
+    ngx_http_hivemind_check_host_syntax, /* host_syntax.c */
     check_access,                        /* the steps above */
     ngx_http_hivemind_check_other_names, /* other_names.c: the same steps, for the other sites */
     ngx_http_hivemind_require_login,     /* login.c */
@@ -49,13 +53,14 @@ static ngx_http_hivemind_site_step *const site_steps[] = {
 /* 2. The way to a backend, after nginx has built the request for an upstream with `hivemind`. A
  * request that has waited for its site repeats the route and the prefix (waiting_requests.c). */
 static ngx_int_t (*const upstream_steps[])(struct ngx_http_hivemind_upstream_request *request) = {
-    ngx_http_hivemind_select_service,      /* service.c: the service of the name */
-    ngx_http_hivemind_follow_route,        /* route.c: the service and the timeout of the path */
-    ngx_http_hivemind_strip_prefix,        /* prefix.c */
-    ngx_http_hivemind_read_tag_and_hash,   /* tag_and_hash.c */
-    ngx_http_hivemind_classify_connection, /* connection_reuse.c */
-    ngx_http_hivemind_detect_loop,         /* loop_detection.c */
-    ngx_http_hivemind_attach_backend,      /* backend.c: an instance for each attempt */
+    ngx_http_hivemind_select_service,            /* service.c: the service of the name */
+    ngx_http_hivemind_remove_forwarding_headers, /* forwarding_headers.c */
+    ngx_http_hivemind_follow_route,              /* route.c: the path's service and timeout */
+    ngx_http_hivemind_strip_prefix,              /* prefix.c */
+    ngx_http_hivemind_read_tag_and_hash,         /* tag_and_hash.c */
+    ngx_http_hivemind_classify_connection,       /* connection_reuse.c */
+    ngx_http_hivemind_detect_loop,               /* loop_detection.c */
+    ngx_http_hivemind_attach_backend,            /* backend.c: an instance for each attempt */
 };
 
 /* 3. The headers of the response, also if no upstream has produced the response. */
@@ -96,7 +101,8 @@ static ngx_int_t check_access(struct ngx_http_hivemind_site_request *request)
 
 ngx_int_t ngx_http_hivemind_run_site_steps(ngx_http_request_t *r)
 {
-    if (hm_table_has_rules(&ngx_hivemind_table) || r != r->main || ngx_http_hivemind_has_body(r)) {
+    if (hm_table_has_rules(&ngx_hivemind_table) || r != r->main || ngx_http_hivemind_has_body(r) ||
+        ngx_http_hivemind_has_user_in_host(r)) {
         return apply_site_rules(r);
     }
     ngx_http_hivemind_skip_site_headers(r);

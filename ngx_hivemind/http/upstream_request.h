@@ -35,6 +35,8 @@ struct ngx_http_hivemind_upstream_request {
     const struct hm_declared_route *route;
     /* See ngx_http_hivemind_find_request_line_end. Valid until the request gets its loop mark. */
     u_char *line_end;
+    /* The client's headers without the forwarding headers; NULL: the backend gets all headers. */
+    ngx_list_part_t *kept_headers;
     /* Runs the access steps, for the site of each chosen instance. */
     ngx_http_hivemind_site_step *check_access;
 };

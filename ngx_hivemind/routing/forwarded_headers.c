@@ -106,3 +106,15 @@ bool hm_forwarded_may_carry_identity(struct hm_bytes name)
     }
     return false;
 }
+
+bool hm_forwarded_matches_proxy_header(struct hm_bytes name)
+{
+    /* A proxy that terminates TLS must report the scheme, and a client that forges the scheme
+     * misleads only itself. */
+    if (matches_header(name, "x-forwarded-proto")) {
+        return false;
+    }
+    return matches_header(name, "x-forwarded-*") || matches_header(name, "forwarded") ||
+           matches_header(name, "x-real-ip") || matches_header(name, "x-original-uri") ||
+           matches_header(name, "x-original-url") || matches_header(name, "x-rewrite-url");
+}

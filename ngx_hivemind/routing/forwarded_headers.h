@@ -30,3 +30,14 @@ bool hm_forwarded_is_https(struct hm_bytes scheme);
  * request header with this name. As in CGI, letter case is ignored, and all punctuation is equal.
  */
 bool hm_forwarded_may_carry_identity(struct hm_bytes name);
+
+/* Like hm_forwarded_is_proxy_header, without the shortcut. */
+bool hm_forwarded_matches_proxy_header(struct hm_bytes name);
+
+/* Returns true for a request header that only a proxy may send. Letter case is ignored, and all
+ * punctuation is equal. Inline, because every header of every request is tested. */
+static inline bool hm_forwarded_is_proxy_header(struct hm_bytes name)
+{
+    int initial = name.size ? name.data[0] | 0x20 : 0;
+    return (initial == 'x' || initial == 'f') && hm_forwarded_matches_proxy_header(name);
+}

@@ -50,8 +50,21 @@ void hm_notice_slots_add(struct hm_notice_slots *slots, const struct hm_notice *
     }
 }
 
+uint32_t hm_notice_slots_extend_streak(struct hm_notice_slots *slots, uint32_t site)
+{
+    uint64_t *streak = &slots->streaks[site % HM_NOTICE_STREAKS];
+    uint64_t state = __atomic_load_n(streak, __ATOMIC_RELAXED);
+    uint64_t length = state >> 32 == site ? state & UINT32_MAX : 0;
+    length = hm_min(length + 1, (uint64_t)UINT32_MAX);
+    __atomic_store_n(streak, (uint64_t)site << 32 | length, __ATOMIC_RELAXED);
+    return (uint32_t)length;
+}
+
 void hm_notice_slots_clear(struct hm_notice_slots *slots)
 {
+    for (size_t i = 0; i < HM_NOTICE_STREAKS; i++) {
+        __atomic_store_n(&slots->streaks[i], 0, __ATOMIC_RELAXED);
+    }
     HM_EACH(slots->slots, HM_NOTICE_SLOTS, slot) {
         __atomic_store_n(&slot->state, 0, __ATOMIC_RELAXED);
     }

@@ -6,6 +6,7 @@
 #include "core/wire/notice.h"
 
 constexpr size_t HM_NOTICE_SLOTS = 256;
+constexpr size_t HM_NOTICE_STREAKS = 4096;
 
 struct hm_notice_slot {
     /* The upper half is a hash of the rule and the site, and the lower half is the count since the
@@ -18,11 +19,26 @@ struct hm_notice_slot {
 /* A zeroed struct is valid and empty. */
 struct hm_notice_slots {
     struct hm_notice_slot slots[HM_NOTICE_SLOTS];
+    /* The consecutive requests to a site that have lost their forwarding headers. The upper half is
+     * the site's id, and the lower half is the count. A colliding site replaces the entry. */
+    uint64_t streaks[HM_NOTICE_STREAKS];
 };
 
 /* For a worker. Drops the notice if it finds no slot. */
 void hm_notice_slots_add(struct hm_notice_slots *slots, const struct hm_notice *notice);
-/* For the node. Discards the notices that it has not taken. */
+/* For a worker. Adds a request to the streak of a site, and returns the streak's length. */
+[[nodiscard]] uint32_t hm_notice_slots_extend_streak(struct hm_notice_slots *slots, uint32_t site);
+
+/* For a worker. Writes only if the site has a streak, so ordinary requests share the cache line. */
+static inline void hm_notice_slots_end_streak(struct hm_notice_slots *slots, uint32_t site)
+{
+    uint64_t *streak = &slots->streaks[site % HM_NOTICE_STREAKS];
+    if (__atomic_load_n(streak, __ATOMIC_RELAXED) >> 32 == site) {
+        __atomic_store_n(streak, 0, __ATOMIC_RELAXED);
+    }
+}
+
+/* For the node. Discards the streaks, and the notices that it has not taken. */
 void hm_notice_slots_clear(struct hm_notice_slots *slots);
 /* For the node. Removes the next notice, and validates it, because the node does not trust the
  * workers. Start with `*cursor` 0. Returns false at the end. */

@@ -9,6 +9,7 @@ module = {
     'login_check.c',
     'nginx_checks.c',
     'nginx_step.c',
+    'proxy_check.c',
     'worker_usage.c',
   ),
   'dependencies': [diagnosis, installer, machine_inspection, jansson, sodium],

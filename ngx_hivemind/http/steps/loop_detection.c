@@ -2,6 +2,7 @@
 
 #include "core/base/hash.h"
 #include "ngx_hivemind/http/headers.h"
+#include "ngx_hivemind/http/request_rebuild.h"
 #include "ngx_hivemind/process/configuration.h"
 
 #include <endian.h>
@@ -33,12 +34,12 @@ static ngx_int_t insert_mark(ngx_pool_t *pool, ngx_buf_t *head, u_char *position
 
 /* Adds the marker to a request that nginx has already built. An HTTP/2 request is rebuilt with
  * the marker among the client's headers, which costs 2,000 more instructions than inserting it. */
-static ngx_int_t mark_request(ngx_http_request_t *r, u_char *line_end, char *mark)
+static ngx_int_t mark_request(const struct ngx_http_hivemind_upstream_request *request, char *mark)
 {
     static u_char name[] = "cdn-loop";
-    ngx_http_upstream_t *u = r->upstream;
-    if (line_end) {
-        return insert_mark(r->pool, u->request_bufs->buf, line_end, mark);
+    const ngx_http_upstream_t *u = request->upstream;
+    if (request->line_end) {
+        return insert_mark(request->r->pool, u->request_bufs->buf, request->line_end, mark);
     }
     if (!ngx_http_hivemind_uses_module(u, "proxy") && !ngx_http_hivemind_uses_module(u, "grpc")) {
         return NGX_OK; /* other protocols cannot loop back to nginx */
@@ -47,13 +48,7 @@ static ngx_int_t mark_request(ngx_http_request_t *r, u_char *line_end, char *mar
                               .key = ngx_string(HEADER),
                               .value = {ngx_strlen(mark), (u_char *)mark},
                               .lowcase_key = name};
-    ngx_list_part_t *first = &r->headers_in.headers.part, others = *first;
-    /* nginx assumes that every list part except the first is non-empty. */
-    *first = (ngx_list_part_t){&header, 1, others.nelts ? &others : NULL};
-    u->request_bufs = r->request_body ? r->request_body->bufs : NULL;
-    ngx_int_t built = u->create_request(r);
-    *first = others;
-    return built;
+    return ngx_http_hivemind_rebuild_request(request, &header);
 }
 
 /* Rejects a looping request, with a response header that `hivemind announce` recognizes. */
@@ -113,5 +108,5 @@ ngx_int_t ngx_http_hivemind_detect_loop(struct ngx_http_hivemind_upstream_reques
         request->is_looping = true;
         return end_loop(r, service->text);
     }
-    return mark_request(r, request->line_end, mark_of(service, rounds + 1));
+    return mark_request(request, mark_of(service, rounds + 1));
 }

@@ -30,21 +30,15 @@ def test_a_new_configuration_removes_the_headers_unless_the_operator_sets_them()
         announce(sites.hosts[0], "shop", start_application("shop", handler=Echo), "--vhost", SHOP)
         until("nginx has the site", lambda: proxy.get(SHOP).startswith("200"))
         assert proxy.get(SHOP, **FORGED) == "200 {}"
+        assert proxy.get(f"{SHOP}:@other.example") == "400", "also while no site has a rule"
         proxy.reload_with({"hivemind.d/headers.conf": """proxy_set_header X-Real-IP $remote_addr; proxy_set_header Forwarded $http_forwarded;
             proxy_set_header X-Forwarded-Host $host; proxy_headers_hash_bucket_size 128;"""})
         assert json.loads(proxy.get(SHOP, **FORGED)[4:]) == {"X-Real-IP": ["127.0.0.1"], "X-Forwarded-Host": [SHOP], "Forwarded": ["host=evil.example"]}
         assert "proxy_headers_hash" not in (proxy.dir / "log").read_text()
 
 
-def test_a_regeneration_keeps_the_choice_of_the_existing_file(tmp_path):
-    def count_removals(files):
-        return [len(REMOVAL.findall(files[path])) for path in (SITES, "snippets/hivemind-site.conf")]
-
-    new = generate_files(tmp_path)
-    assert count_removals(new) == [3, 3]
+def test_a_regeneration_removes_the_headers_too(tmp_path):
     (tmp_path / SITES).parent.mkdir()
-    (tmp_path / "hivemind.d").mkdir()
-    (tmp_path / "hivemind.d/own.conf").write_text('proxy_set_header Forwarded "";')
-    for text, expected in (new[SITES], [3, 3]), (REMOVAL.sub("", new[SITES]), [0, 0]):
-        (tmp_path / SITES).write_text(text.replace("/etc/nginx", str(tmp_path)))
-        assert count_removals(generate_files(tmp_path, existing=tmp_path)) == expected
+    (tmp_path / SITES).write_text(REMOVAL.sub("", generate_files(tmp_path)[SITES]).replace("/etc/nginx", str(tmp_path)))
+    files = generate_files(tmp_path, existing=tmp_path)
+    assert [len(REMOVAL.findall(files[path])) for path in (SITES, "snippets/hivemind-site.conf")] == [3, 3]

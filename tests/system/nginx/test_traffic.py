@@ -269,6 +269,7 @@ def test_error_reasons_appear_in_the_documented_log_format():
         expect(500, "-", "shop", "new.example", "/?tag=v2")
         expect(404, "-", "-", "other.example", "/gone")
         expect(400, "invalid_path", "-", SHOP, "/a/../b")
+        expect(400, "invalid_host", "-", f"{SHOP}:@admin.example")
         expect(400, "too_many_hosts", "-", SHOP, "/", {"X-Forwarded-Host": ",".join(["other.example"] * 17)})
         expect(403, "site_allowlist", "-", "admin.example")
         expect(403, "route_allowlist", "-", SHOP, "/admin")

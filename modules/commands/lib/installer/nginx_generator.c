@@ -168,37 +168,6 @@ static bool must_inherit_buffers(const struct hm_nginx_install *nginx)
             hm_nginx_find_directive(http, "proxy_temp_file_write_size"));
 }
 
-/* Ignores the files that the server includes, which belong to the operator. */
-static bool removes_forwarded_header(const struct hm_nginx_directive *server)
-{
-    EACH_DIRECTIVE(server->children, directive) {
-        const char *const *words = directive->words;
-        bool sets_header = directive->word_count == 3 && strcmp(words[0], "proxy_set_header") == 0;
-        if (sets_header && strcmp(words[1], "Forwarded") == 0 && words[2][0] == '\0' &&
-            strcmp(directive->file, server->file) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* A client can forge these headers, but a proxy in front of an existing nginx may set them, so a
- * regeneration keeps the choice of the existing file. nginx omits an empty header, so the operator
- * can set the same header in an included file without causing a duplicate. */
-static void write_header_removal(const struct hm_nginx_install *nginx, struct hm_buf *out)
-{
-    HM_LOCAL(hm_nginx_config, existing);
-    hm_nginx_config_read(nginx->files.sites, &existing);
-    const struct hm_nginx_directive *server = hm_nginx_find_directive(existing.first, "server");
-    if (server && !removes_forwarded_header(server)) {
-        return;
-    }
-    hm_buf_append_text(
-        out, "    proxy_set_header Forwarded \"\";  # a client could forge these three headers\n"
-             "    proxy_set_header X-Forwarded-Host \"\";\n"
-             "    proxy_set_header X-Real-IP \"\";\n");
-}
-
 /* The module replaces the path and the service of these requests. */
 static void write_login_location(struct hm_buf *out)
 {
@@ -255,8 +224,11 @@ static void write_proxy_directives(const struct hm_setup_plan *plan, struct hm_b
              "    proxy_set_header Upgrade $hivemind_upgrade;\n"
              "    proxy_set_header Connection $hivemind_connection;\n"
              "    proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n"
-             "    proxy_set_header X-Forwarded-Proto $hivemind_scheme;\n");
-    write_header_removal(&plan->nginx, out);
+             "    proxy_set_header X-Forwarded-Proto $hivemind_scheme;\n"
+             /* nginx omits an empty header, so an included file can set the header again. */
+             "    proxy_set_header Forwarded \"\";  # a client could forge these three headers\n"
+             "    proxy_set_header X-Forwarded-Host \"\";\n"
+             "    proxy_set_header X-Real-IP \"\";\n");
     hm_buf_printf(
         out,
         "    proxy_ssl_server_name on;  # SNI for services with --backend-https\n"

@@ -1,0 +1,73 @@
+#include "ngx_hivemind/http/trusted_peer.h"
+
+#include "core/conf/networks.h"
+#include "ngx_hivemind/routing/forwarded_headers.h"
+
+static constexpr size_t IPV6_NETWORK_BYTES = 8;
+
+/* Returns nullptr if nginx was built without the realip module. */
+static const ngx_module_t *find_realip_module(void)
+{
+    static const ngx_module_t *realip;
+    for (ngx_module_t **module = ngx_cycle->modules; !realip && *module; module++) {
+        if (ngx_strcmp((*module)->name, "ngx_http_realip_module") == 0) {
+            realip = *module;
+        }
+    }
+    return realip;
+}
+
+/* nginx has no interface for the list of `set_real_ip_from`, which is the first field of the realip
+ * module's settings. */
+static bool is_listed(ngx_http_request_t *r, ngx_str_t text)
+{
+    const ngx_module_t *realip = find_realip_module();
+    ngx_array_t *networks = realip ? *(ngx_array_t **)r->loc_conf[realip->ctx_index] : nullptr;
+    ngx_addr_t addr;
+    return networks && ngx_parse_addr(r->pool, &addr, text.data, text.len) == NGX_OK &&
+           ngx_cidr_match(addr.sockaddr, networks) == NGX_OK;
+}
+
+/* Returns true if the realip module has replaced the connection's address, which it does only for a
+ * listed peer. */
+static bool is_replaced(ngx_http_request_t *r)
+{
+    static ngx_str_t name = ngx_string("realip_remote_addr");
+    if (!find_realip_module()) {
+        return false;
+    }
+    const ngx_http_variable_value_t *original =
+        ngx_http_get_variable(r, &name, ngx_hash_key(name.data, name.len));
+    return original && !original->not_found && original->data != r->connection->addr_text.data;
+}
+
+static bool is_neighbor(ngx_connection_t *c, const struct hm_addr *peer)
+{
+    if (peer->family != 6 || ngx_connection_local_sockaddr(c, nullptr, 0) != NGX_OK ||
+        c->local_sockaddr->sa_family != AF_INET6) {
+        return false;
+    }
+    const struct sockaddr_in6 *local = (const struct sockaddr_in6 *)c->local_sockaddr;
+    return memcmp(&local->sin6_addr, peer->ip, IPV6_NETWORK_BYTES) == 0;
+}
+
+/* Sets `addr` to the parsed `text`, or to no address. */
+static bool is_trusted(ngx_http_request_t *r, ngx_str_t text, struct hm_addr *addr)
+{
+    if (!hm_forwarded_parse_address((struct hm_bytes){text.data, text.len}, addr)) {
+        *addr = (struct hm_addr){};
+        return false;
+    }
+    return hm_networks_is_private(addr) || is_neighbor(r->connection, addr) || is_listed(r, text);
+}
+
+bool ngx_http_hivemind_has_trusted_peer(ngx_http_request_t *r, struct hm_addr *untrusted)
+{
+    const ngx_connection_t *c = r->connection;
+    if (c->sockaddr->sa_family != AF_UNIX && !is_trusted(r, c->addr_text, untrusted) &&
+        !is_replaced(r)) {
+        return false;
+    }
+    /* A load balancer with the PROXY protocol passes on whatever headers its client sends. */
+    return !c->proxy_protocol || is_trusted(r, c->proxy_protocol->src_addr, untrusted);
+}
