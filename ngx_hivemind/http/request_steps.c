@@ -18,6 +18,7 @@
 #include "ngx_hivemind/http/steps/path.h"
 #include "ngx_hivemind/http/steps/prefix.h"
 #include "ngx_hivemind/http/steps/redirect.h"
+#include "ngx_hivemind/http/steps/redirect_target.h"
 #include "ngx_hivemind/http/steps/response_headers.h"
 #include "ngx_hivemind/http/steps/response_protocols.h"
 #include "ngx_hivemind/http/steps/route.h"
@@ -35,6 +36,7 @@ static ngx_http_hivemind_site_step check_access;
 static ngx_http_hivemind_site_step *const access_steps[] = {
     ngx_http_hivemind_check_allowlist, /* allowlist.c: `allow` of the site */
     ngx_http_hivemind_check_path, /* path.c: the spellings of the path, and `allow` of its routes */
+    ngx_http_hivemind_check_redirect_target, /* redirect_target.c: the same, for its target */
 };
 
 /* 1. The rules of the site. nginx repeats these steps after an internal redirect, and after the

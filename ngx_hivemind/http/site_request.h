@@ -27,8 +27,32 @@ struct ngx_http_hivemind_site_request {
     const struct hm_site *site; /* valid until the next lookup of a virtual host */
     bool has_rules;             /* false: `site` is empty, because no site's rules apply */
     bool states_login;          /* a site that the request names has the key `login` */
+    bool follows_redirect;      /* if `site` is a redirected name, its target's rules apply too */
     struct ngx_http_hivemind_logins logins; /* those of `site` that the path needs */
 };
+
+/* Returns true if the request gets the redirect of its host name, and no page. */
+static inline bool
+ngx_http_hivemind_is_redirected(const struct ngx_http_hivemind_site_request *request)
+{
+    return request->site->target.size && request->r == request->r->main;
+}
+
+/* Returns true if `login` is NULL, or is one of `logins`, which may be NULL. */
+static inline bool ngx_http_hivemind_includes_login(const struct ngx_http_hivemind_logins *logins,
+                                                    const struct hm_site_login *login)
+{
+    return !login || (logins && (hm_site_login_equal(login, logins->original) ||
+                                 hm_site_login_equal(login, logins->current)));
+}
+
+/* Likewise for both logins of `needed`. */
+static inline bool ngx_http_hivemind_includes_logins(const struct ngx_http_hivemind_logins *logins,
+                                                     struct ngx_http_hivemind_logins needed)
+{
+    return ngx_http_hivemind_includes_login(logins, needed.original) &&
+           ngx_http_hivemind_includes_login(logins, needed.current);
+}
 
 /* Returns the path that nginx has normalized or rewritten. */
 static inline struct hm_bytes ngx_http_hivemind_get_path(const ngx_http_request_t *r)

@@ -31,10 +31,15 @@ ngx_http_hivemind_check_target(const struct ngx_http_hivemind_upstream_request *
     const struct hm_site *site = peer->has_path_route
                                      ? site_of_route(r, peer)
                                      : ngx_hivemind_find_target_site(&peer->target, peer->value);
-    struct ngx_http_hivemind_site_request at_site = {.r = r, .site = site, .has_rules = true};
+    struct ngx_http_hivemind_site_request at_site = {.r = r,
+                                                     .check_access = request->check_access,
+                                                     .site = site,
+                                                     .has_rules = true,
+                                                     .follows_redirect = true};
     if (!site || request->check_access(&at_site) != NGX_OK) {
         return NGX_HIVEMIND_SERVICE_ALLOWLIST;
     }
+    site = at_site.site;
     if (site->has_login && !ngx_http_hivemind_has_passed_login(r, site, at_site.logins)) {
         ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
                       "hivemind: the request has not passed the login of \"%*s\". Only requests "

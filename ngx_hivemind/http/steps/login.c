@@ -284,6 +284,8 @@ ngx_int_t ngx_http_hivemind_require_login(struct ngx_http_hivemind_site_request 
         return NGX_OK;
     }
     /* The session of a client belongs to the target of a redirected name. */
-    bool is_redirected = request->site->target.size && request->r == request->r->main;
-    return is_redirected ? NGX_OK : enforce_logins(request->r, request->site, request->logins);
+    if (ngx_http_hivemind_is_redirected(request)) {
+        return NGX_OK;
+    }
+    return enforce_logins(request->r, request->site, request->logins);
 }

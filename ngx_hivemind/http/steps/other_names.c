@@ -21,14 +21,6 @@ static const struct hm_site *site_of_server(ngx_http_request_t *r, const struct 
     return name.size ? hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &of_server) : site;
 }
 
-/* Returns true if `login` is NULL, or is one of `logins`, which may be NULL. */
-static bool is_shared(const struct hm_site_login *login,
-                      const struct ngx_http_hivemind_logins *logins)
-{
-    return !login || (logins && (hm_site_login_equal(login, logins->original) ||
-                                 hm_site_login_equal(login, logins->current)));
-}
-
 /* Runs the access steps for a site other than the request's host. The login service learns only
  * that host, so the site can have no logins but `shared`, which may be NULL. */
 static inline ngx_int_t check_other_site(struct ngx_http_hivemind_site_request *request,
@@ -36,12 +28,17 @@ static inline ngx_int_t check_other_site(struct ngx_http_hivemind_site_request *
                                          const struct ngx_http_hivemind_logins *shared)
 {
     ngx_http_request_t *r = request->r;
-    struct ngx_http_hivemind_site_request at_site = {.r = r, .site = site, .has_rules = true};
+    struct ngx_http_hivemind_site_request at_site = {.r = r,
+                                                     .check_access = request->check_access,
+                                                     .site = site,
+                                                     .has_rules = true,
+                                                     .follows_redirect =
+                                                         !ngx_http_hivemind_is_redirected(request)};
     ngx_int_t status = request->check_access(&at_site);
+    site = at_site.site;
     request->states_login |= site->states_login;
     if (status == NGX_OK && site->has_login &&
-        !(is_shared(at_site.logins.original, shared) &&
-          is_shared(at_site.logins.current, shared))) {
+        !ngx_http_hivemind_includes_logins(shared, at_site.logins)) {
         ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
                       "hivemind: the server or a header of the request names \"%*s\", whose login "
                       "a request for the host \"%V\" cannot pass",
