@@ -7,6 +7,10 @@
 
 #include <inttypes.h>
 
+/* The record keeps room for one last line, which stands for the upstreams that do not fit. */
+static constexpr size_t last_line_bytes_max = 256;
+static constexpr size_t lines_bytes_max = HM_LOCAL_CONFIG_BYTES_MAX - last_line_bytes_max;
+
 /* Returns the first directive with this name and at least one argument, or NULL. */
 static const struct hm_nginx_directive *find_directive(const struct hm_nginx_directive *first,
                                                        const char *name)
@@ -66,8 +70,7 @@ static void add_item(struct hm_buf *items, struct hm_buf *description, const cha
     HM_LOCAL(hm_buf, line);
     hm_utf8_make_plain(description->data, description->size);
     hm_buf_printf(&line, "%.*s\t%s\t%016" PRIx64 "\n", HM_TEXT(*description), file, checksum);
-    if (items->size + line.size <= HM_LOCAL_CONFIG_BYTES_MAX &&
-        !has_item(items, hm_buf_view(description))) {
+    if (items->size + line.size <= lines_bytes_max && !has_item(items, hm_buf_view(description))) {
         hm_buf_append(items, line.data, line.size);
     }
 }
@@ -181,6 +184,48 @@ static void note_missing_login_location(struct hm_buf *items, const struct hm_ng
     }
 }
 
+/* ---- upstreams with service= ---- */
+
+/* Replaces the content of `line`. The result has at most last_line_bytes_max bytes. */
+static void write_upstream_line(const char *service, const struct hm_nginx_directive *directive,
+                                struct hm_buf *line)
+{
+    constexpr size_t file_bytes_max = 160; /* the end of a longer path identifies the file */
+    size_t file_size = strlen(directive->file);
+    const char *file = directive->file + file_size - hm_min(file_size, file_bytes_max);
+    hm_buf_clear(line);
+    hm_buf_printf(line, HM_LOCAL_CONFIG_SERVICE_UPSTREAM " %.*s %s:%u", (int)HM_NAME_MAX, service,
+                  file, directive->line);
+    hm_utf8_make_plain(line->data, line->size);
+    hm_buf_append_text(line, "\n");
+}
+
+/* Adds a line for each such upstream of a block. Returns false if the record is full. */
+static bool note_service_upstreams(struct hm_buf *items, const struct hm_nginx_directive *block)
+{
+    static const char key[] = "service=";
+    HM_LOCAL(hm_buf, line);
+    for (const struct hm_nginx_directive *upstream = find_directive(block, "upstream"); upstream;
+         upstream = find_directive(upstream->next, "upstream")) {
+        const struct hm_nginx_directive *target = find_directive(upstream->children, "hivemind");
+        if (target == nullptr || strncmp(target->words[1], key, strlen(key)) != 0) {
+            continue;
+        }
+        const char *service = target->words[1] + strlen(key);
+        write_upstream_line(strchr(service, '$') ? HM_LOCAL_CONFIG_ANY_SERVICE : service, target,
+                            &line);
+        bool fits = items->size + line.size <= lines_bytes_max;
+        if (!fits) {
+            write_upstream_line(HM_LOCAL_CONFIG_ANY_SERVICE, target, &line);
+        }
+        hm_buf_append(items, line.data, line.size);
+        if (!fits) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static ngx_str_t copy_to_pool(ngx_pool_t *pool, const struct hm_buf *text)
 {
     u_char *copy = text->size ? ngx_pstrdup(pool, &(ngx_str_t){text->size, text->data}) : NULL;
@@ -204,6 +249,9 @@ ngx_str_t ngx_hivemind_list_local_items(ngx_cycle_t *cycle, ngx_str_t *hiding_se
         if (strcmp(server->words[0], "server") == 0) {
             add_http_server(&items, server);
         }
+    }
+    if (note_service_upstreams(&items, stream)) {
+        (void)note_service_upstreams(&items, hm_nginx_find_block(&config, "http"));
     }
     hm_hiding_servers_list(&config, HM_NGINX_ZONE_PATTERN, &servers);
     *hiding_servers = copy_to_pool(cycle->pool, &servers);

@@ -5,7 +5,7 @@
  * Each nginx node publishes a list of these items in the record with its lower-case name, so that
  * `doctor` can compare the nodes, and `token create --like` can list the items of a lost machine.
  * The value has one line for each item: DESCRIPTION, FILE and a checksum, separated by tabs. The
- * contents of the files are not published. A node without items has no record. */
+ * contents of the files are not published. A node without any line has no record. */
 #pragma once
 
 #include <hivemind/records.h>
@@ -28,6 +28,10 @@
 /* The first line of a node's record may be "no-login-location FILE:LINE", for a server of the sites
  * without that location. The line has no tabs, and so is no item. */
 #define HM_LOCAL_CONFIG_NO_LOGIN "no-login-location"
+/* Nor is a line "service-upstream SERVICE FILE:LINE", for each upstream with `service=`. SERVICE is
+ * HM_LOCAL_CONFIG_ANY_SERVICE if the value has a variable, or if further lines do not fit. */
+#define HM_LOCAL_CONFIG_SERVICE_UPSTREAM "service-upstream"
+#define HM_LOCAL_CONFIG_ANY_SERVICE      "*"
 
 /* Begins the regular expression for a zone in the generated `server_name` directive. */
 #define HM_NGINX_ZONE_PATTERN "(^|\\.)\\K"

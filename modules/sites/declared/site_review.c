@@ -8,6 +8,7 @@
 #include "modules/sites/declared/effect_text.h"
 #include "modules/sites/declared/login_support.h"
 #include "modules/sites/declared/site_requests.h"
+#include "modules/sites/declared/upstream_review.h"
 
 #include <hivemind/dns_zones.h>
 #include <hivemind/records.h>
@@ -148,6 +149,7 @@ static json_t *review_request(const struct hm_module_ctx *ctx,
     json_t *list = hm_site_effects_to_json(&effects);
     json_t *warnings = warn_of_static_records(ctx, batch);
     hm_login_support_review(ctx, batch, list, warnings);
+    hm_upstream_review(hm_state_view(hm_module_state_machine(ctx)), &preview, list);
     return json_pack("{s:o, s:o}", "effects", list, "warnings", warnings);
 }
 
