@@ -212,6 +212,18 @@ const struct hm_site_login *hm_site_next_login(const struct hm_site_declaration 
     return login;
 }
 
+bool hm_site_has_login_service(const struct hm_site_declaration *site,
+                               const struct hm_name *service)
+{
+    const struct hm_site_login *login;
+    for (size_t cursor = 0; (login = hm_site_next_login(site, &cursor));) {
+        if (hm_name_equal(&login->service, service)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- the values for a path ---- */
 
 static bool states_option(const struct hm_site_options *options, enum hm_site_option option)

@@ -60,6 +60,10 @@ static inline bool hm_site_has_login(const struct hm_site_declaration *site)
     return hm_site_next_login(site, &(size_t){0}) != NULL;
 }
 
+/* Returns true if `service` checks a login of the site or of one of its routes. */
+bool hm_site_has_login_service(const struct hm_site_declaration *site,
+                               const struct hm_name *service);
+
 /* ---- the values for a path ---- */
 
 /* Returns the options of the longest route that matches `path`, a normalized URI, and that states

@@ -32,6 +32,20 @@ const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
                      "allowlists see that address. Never use 0.0.0.0/0 or ::/0, which opens every "
                      "allowlist",
         },
+    [HM_NOTICE_SHARED_CACHES] =
+        {
+            .code = "shared_caches",
+            .role = "nginx",
+            .log_level = HM_LOG_ERROR,
+            .effect = "nginx marked a restricted response as private, so a CDN or another cache "
+                      "in front no longer stores the response",
+            .remedy = "purge that cache, which may still have restricted pages. For assets that "
+                      "are not secret, add this route to the site",
+            .template =
+                "{prefix: PREFIX, response_headers: {Cache-Control: 'public, max-age=3600'}}",
+            .opens = "the cache can then serve everything below PREFIX to every client, without "
+                     "the allowlist and the login",
+        },
 };
 
 static bool is_harmless(uint8_t byte)

@@ -17,6 +17,7 @@ constexpr uint32_t HM_NOTICES_COLLECT_REQUEST = 0x4e01;
 enum hm_notice_rule : uint8_t {
     HM_NOTICE_DATASET_ROWS,
     HM_NOTICE_FORWARDING_HEADERS,
+    HM_NOTICE_SHARED_CACHES,
     HM_NOTICE_RULE_COUNT,
 };
 

@@ -23,6 +23,7 @@
 #include "ngx_hivemind/http/steps/response_protocols.h"
 #include "ngx_hivemind/http/steps/route.h"
 #include "ngx_hivemind/http/steps/service.h"
+#include "ngx_hivemind/http/steps/shared_caches.h"
 #include "ngx_hivemind/http/steps/size_limit.h"
 #include "ngx_hivemind/http/steps/tag_and_hash.h"
 #include "ngx_hivemind/http/upstream_request.h"
@@ -67,8 +68,9 @@ static ngx_int_t (*const upstream_steps[])(struct ngx_http_hivemind_upstream_req
 
 /* 3. The headers of the response, also if no upstream has produced the response. */
 static ngx_int_t (*const response_steps[])(ngx_http_request_t *r) = {
-    ngx_http_hivemind_adapt_response,   /* response_protocols.c: HTTP/2, server-sent events */
-    ngx_http_hivemind_set_site_headers, /* response_headers.c */
+    ngx_http_hivemind_adapt_response,        /* response_protocols.c: HTTP/2, server-sent events */
+    ngx_http_hivemind_set_site_headers,      /* response_headers.c */
+    ngx_http_hivemind_exclude_shared_caches, /* shared_caches.c */
 };
 
 /* Runs the steps of a table while they return NGX_OK, and sets `status` to the last result.

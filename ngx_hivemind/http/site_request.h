@@ -60,6 +60,14 @@ static inline struct hm_bytes ngx_http_hivemind_get_path(const ngx_http_request_
     return (struct hm_bytes){r->uri.data, r->uri.len};
 }
 
+/* Returns the path that the client sent, without the query. */
+static inline struct hm_bytes ngx_http_hivemind_get_original_path(const ngx_http_request_t *r)
+{
+    const ngx_str_t uri = r->unparsed_uri;
+    const u_char *query = uri.len ? memchr(uri.data, '?', uri.len) : nullptr;
+    return (struct hm_bytes){uri.data, query ? (size_t)(query - uri.data) : uri.len};
+}
+
 /* Returns true if nginx rejected the request before reading all headers, and `error_page`
  * continues to process it. The state does not show this for HTTP/0.9 and HTTP/3. */
 static inline bool ngx_http_hivemind_lacks_headers(const ngx_http_request_t *r)

@@ -259,16 +259,7 @@ bool hm_site_next_covered_path(const struct hm_site_declaration *site,
 static bool is_sign_in_route(const struct hm_site_declaration *site,
                              const struct hm_declared_route *route)
 {
-    if (!route || route->strip) {
-        return false;
-    }
-    const struct hm_site_login *login;
-    for (size_t cursor = 0; (login = hm_site_next_login(site, &cursor));) {
-        if (hm_name_equal(&login->service, &route->service)) {
-            return true;
-        }
-    }
-    return false;
+    return route && !route->strip && hm_site_has_login_service(site, &route->service);
 }
 
 bool hm_site_path_is_sign_in(const struct hm_site_declaration *site,

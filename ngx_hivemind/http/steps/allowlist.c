@@ -5,6 +5,7 @@
 #include "ngx_hivemind/http/identity_headers.h"
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/reasons.h"
+#include "ngx_hivemind/http/steps/shared_caches.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 
 /* Returns true if the lists allow every client that a request header names. */
@@ -45,28 +46,36 @@ static bool admits_client(ngx_http_request_t *r, struct ngx_hivemind_allowlists 
     return admitted;
 }
 
+static ngx_int_t note_admission(ngx_http_request_t *r)
+{
+    return ngx_http_hivemind_note_passed_allowlist(r) ? NGX_OK : NGX_HTTP_INTERNAL_SERVER_ERROR;
+}
+
 ngx_int_t ngx_http_hivemind_check_allowlist(struct ngx_http_hivemind_site_request *request)
 {
     const struct hm_site *site = request->site;
-    if (site->is_closed &&
-        !admits_client(request->r, (struct ngx_hivemind_allowlists){.site = site})) {
+    if (!site->is_closed) {
+        return NGX_OK;
+    }
+    if (!admits_client(request->r, (struct ngx_hivemind_allowlists){.site = site})) {
         return ngx_http_hivemind_refuse(request->r, NGX_HIVEMIND_SITE_ALLOWLIST);
     }
-    return NGX_OK;
+    return note_admission(request->r);
 }
 
 ngx_int_t ngx_http_hivemind_check_route_allowlists(ngx_http_request_t *r,
                                                    const struct hm_site *site,
                                                    hm_route_set restrictions)
 {
-    if (restrictions) {
-        ngx_http_hivemind_bypass_cache(r); /* a cached page would outlast the route */
+    if (restrictions == 0) {
+        return NGX_OK;
     }
+    ngx_http_hivemind_bypass_cache(r); /* a cached page would outlast the route */
     for (; restrictions; restrictions &= restrictions - 1) {
         const struct hm_declared_route *route = &site->routes[__builtin_ctz(restrictions)];
         if (!admits_client(r, (struct ngx_hivemind_allowlists){site, route})) {
             return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
         }
     }
-    return NGX_OK;
+    return note_admission(r);
 }

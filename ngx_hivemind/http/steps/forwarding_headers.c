@@ -1,5 +1,6 @@
 #include "ngx_hivemind/http/steps/forwarding_headers.h"
 
+#include "ngx_hivemind/http/notices.h"
 #include "ngx_hivemind/http/request_rebuild.h"
 #include "ngx_hivemind/http/trusted_peer.h"
 #include "ngx_hivemind/process/shared_memory.h"
@@ -61,25 +62,13 @@ static inline uint32_t identify_site(const struct ngx_http_hivemind_upstream_req
     return site ? site : (uint32_t)((uintptr_t)request->conf / alignof(void *));
 }
 
-/* Names the entry of the routing table, because a client can invent any name below a wildcard. */
 static void raise_notice(const struct ngx_http_hivemind_upstream_request *request,
                          struct hm_addr peer, uint32_t count)
 {
     const ngx_str_t name = request->peer.value;
-    const ngx_str_t target = request->r->unparsed_uri;
     enum hm_route_kind kind = request->peer.conf->by_vhost ? HM_ROUTE_VHOST : HM_ROUTE_SERVICE;
-    struct hm_table_reader reading;
-    struct hm_route route;
-    if (!hm_table_begin(&ngx_hivemind_table, &reading) ||
-        !hm_table_find_domain(&reading, kind, (struct hm_bytes){name.data, name.len}, &route)) {
-        return;
-    }
-    struct hm_notice notice = hm_notice_make(HM_NOTICE_FORWARDING_HEADERS, hm_route_name(&route),
-                                             peer, (struct hm_bytes){target.data, target.len});
-    notice.count = count;
-    if (hm_table_end(&reading)) {
-        hm_notice_slots_add(&ngx_hivemind_counts->notices, &notice);
-    }
+    (void)ngx_http_hivemind_raise_site_notice(request->r, HM_NOTICE_FORWARDING_HEADERS, kind,
+                                              (struct hm_bytes){name.data, name.len}, peer, count);
 }
 
 static inline bool is_counted(const struct ngx_http_hivemind_upstream_request *request)

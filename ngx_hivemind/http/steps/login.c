@@ -9,6 +9,7 @@
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/reasons.h"
 #include "ngx_hivemind/http/steps/redirect.h"
+#include "ngx_hivemind/http/steps/shared_caches.h"
 
 /* nginx's default limit for a request line is 8k, and the identity provider adds parameters. */
 #define TARGET_BYTES_MAX 6144u
@@ -136,7 +137,8 @@ static ngx_int_t admit_client(ngx_http_request_t *r,
                               const struct ngx_http_hivemind_login_check *check)
 {
     bool is_applied = ngx_http_hivemind_set_identity(r, &check->upstream->headers_in.headers) &&
-                      pass_headers(r, check, "Set-Cookie");
+                      pass_headers(r, check, "Set-Cookie") &&
+                      ngx_http_hivemind_note_passed_login(r);
     return is_applied ? NGX_OK : NGX_HTTP_INTERNAL_SERVER_ERROR;
 }
 
@@ -218,6 +220,14 @@ static bool needs_https(ngx_http_request_t *r)
            ngx_http_hivemind_serves_certificate(r);
 }
 
+/* A sign-in can also begin at a route without a login, which leads to the login service. */
+static bool is_sign_in_path(const ngx_http_request_t *r, const struct hm_site *site)
+{
+    const struct hm_declared_route *route =
+        hm_site_find_route(&site->declaration, ngx_http_hivemind_get_path(r));
+    return route && hm_site_has_login_service(&site->declaration, &route->service);
+}
+
 static ngx_int_t redirect_to_https(ngx_http_request_t *r)
 {
     HM_LOCAL(hm_buf, url);
@@ -265,11 +275,11 @@ bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struc
         }
     }
     const struct hm_site_login *login = find_open_login(check, site, logins);
+    if (!check && (login || is_sign_in_path(r, site)) && needs_https(r)) {
+        return redirect_to_https(r);
+    }
     if (!login) {
         return NGX_OK;
-    }
-    if (!check && needs_https(r)) {
-        return redirect_to_https(r);
     }
     ngx_http_hivemind_bypass_cache(r);
     /* `error_page` repeats the phase, but gives a refused client no second check. */

@@ -86,11 +86,7 @@ static ngx_int_t check_routes(ngx_http_request_t *r, const struct hm_site *site,
                               struct hm_login_need *current_need)
 {
     struct hm_bytes current = {r->uri.data, r->uri.len};
-    struct hm_bytes original = {r->unparsed_uri.data, r->unparsed_uri.len};
-    const uint8_t *query = original.size ? memchr(original.data, '?', original.size) : NULL;
-    if (query) {
-        original.size = (size_t)(query - original.data);
-    }
+    struct hm_bytes original = ngx_http_hivemind_get_original_path(r);
     ngx_int_t status = NGX_OK;
     if (r == r->main && !is_error_page(r) && !hm_bytes_equal(original, current)) {
         status = check_path_forms(r, site, original, original_need);

@@ -47,9 +47,7 @@ static void write_rest_of_path(const ngx_http_request_t *r, struct hm_bytes pref
     if (out->data[out->size - 1] == '/') {
         out->size--;
     }
-    u_char *start = r->unparsed_uri.data;
-    u_char *query = ngx_strlchr(start, start + r->unparsed_uri.len, '?');
-    const struct hm_bytes original = {start, query ? (size_t)(query - start) : r->unparsed_uri.len};
+    const struct hm_bytes original = ngx_http_hivemind_get_original_path(r);
     HM_AUTO_FREE uint8_t *buffer = hm_alloc(original.size + 1, 1);
     struct hm_bytes rest;
     if (!r->internal && hm_path_remove_prefix(original, prefix, buffer, &rest)) {

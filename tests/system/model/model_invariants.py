@@ -58,6 +58,7 @@ def compare_response(proxy, request, response, expectation):
     if response.status in (302, 303, 308):
         compare(f"{what}: Location", response.headers["location"], expectation.location)
     if response.status == 200:
+        ensure(not expectation.is_private or response.headers["cache-control"].startswith("private"), f"{what}: a shared cache may store the page")
         endpoints = [instance.endpoint for instance in pool.candidates()[0]]
         ensure(response.endpoint in endpoints, f"{what}: got {response}, expected one of {endpoints}")
         compare(f"{what}: the backend's request", [response.headers[name] for name in ("x-scheme", "x-path", "x-prefix")],

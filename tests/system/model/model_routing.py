@@ -38,6 +38,7 @@ class Expectation:
     user: typing.Optional[str] = None  # Remote-User; None if the client's header may reach the backend
     header: typing.Optional[str] = None  # X-Frame-Options; None if no declaration states the header
     may_fail_login: bool = False
+    is_private: bool = False  # no shared cache may store the response
 
     @property
     def is_denied(self):
@@ -199,6 +200,7 @@ class Router:
             return Expectation({308}, location=f"http://{target}{request.path}")
         expectation = self.serve(request, site, rules)
         expectation.uses_cache &= not restrictions and not logins
+        expectation.is_private = bool(logins) or len(CLIENTS[request.client]) > 1 and any(one != PUBLIC for one in allowlists)
         if any(get_option(entry, "login") for entry in rules.entries):
             expectation.user = request.client if logins else ""
         return self.apply_login(request, site, *logins, expectation) if logins else expectation

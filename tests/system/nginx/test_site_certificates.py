@@ -77,10 +77,14 @@ def test_only_a_browser_over_http_is_sent_to_https_before_its_login():
         proxy, authority = sites.proxies[0], Authority(sites.cluster.dir / "authority")
         for service in "wiki", "blog", "sso":
             announce(sites.hosts[0], service, start_application(service, handler=Download))
-        apply(sites.control, site(wiki, "wiki", route("/hooks", login="none"), login=login), site(blog, "blog", login=login))
+        routes = route("/hooks", login="none"), route("/sso", "sso", login="none"), route("/id", "sso", strip=True, login="none")
+        apply(sites.control, site(wiki, "wiki", *routes, login=login), site(blog, "blog", login=login))
         add_certificate(proxy, authority.make("wiki", wiki))
         sites.expect(f"307 https://{wiki}/a%2Fb?c=d", wiki, "/a%2Fb?c=d", **browser)
         assert proxy.headers["Cache-Control"] == "no-store"
+        for path in "/sso/start?rd=/", "/id/start":  # a link can lead to the login service directly
+            assert proxy.get(wiki, path, **browser) == f"307 https://{wiki}{path}"
+            assert proxy.get(wiki, path).startswith("200 sso")
 
         for host, path, headers in ((blog, "/", {}), (wiki, "/hooks", {}), (f"{wiki}:8080", "/", {}), (wiki, "/", {"Accept": "*/*"}),
                                     (wiki, "/", {"Authorization": "Bearer a"}), (wiki, "/", {"Sec-Fetch-Mode": "navigate"}),

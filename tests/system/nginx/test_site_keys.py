@@ -243,7 +243,7 @@ def test_nothing_keeps_a_browser_from_signing_in():
         proxy = start_services(sites)
         assert warning in apply(sites.control, site(WIKI, "wiki", route("/sso", "sso"), login=LOGIN))
         assert warning not in apply(sites.control, site(WIKI, "wiki", route("/sso", "sso", login="none"), login=LOGIN, response_headers=caching))
-        for path, user, expected in ("/", "alice", "max-age=3600"), ("/", "", "no-store"), ("/", "500", None), ("/sso/start?rd=/", "", None):
+        for path, user, expected in ("/", "alice", "private, max-age=3600"), ("/", "", "no-store"), ("/", "500", None), ("/sso/start?rd=/", "", None):
             proxy.get(WIKI, path, Accept="text/html", Cookie=f"session={user}")
             assert (proxy.headers["Cache-Control"], "Expires" in proxy.headers) == (expected, user == "alice"), (path, user)
         _, url = proxy.get(WIKI, f"/page?{'a,' * 3000}", Accept="text/html").split()

@@ -1,0 +1,105 @@
+#include "ngx_hivemind/routing/cache_control.h"
+
+#include <string.h>
+#include <strings.h>
+
+static bool equals_ignoring_case(struct hm_bytes text, const char *word)
+{
+    return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
+}
+
+static bool is_blank(uint8_t byte)
+{
+    return byte == ' ' || byte == '\t';
+}
+
+/* Removes and returns the next directive, or an empty text at the end. A quoted argument can
+ * contain commas. */
+static struct hm_bytes pop_directive(struct hm_bytes *value)
+{
+    size_t start = 0;
+    while (start < value->size && (is_blank(value->data[start]) || value->data[start] == ',')) {
+        start++;
+    }
+    size_t end = start;
+    for (bool is_quoted = false; end < value->size && (is_quoted || value->data[end] != ',');
+         end++) {
+        if (value->data[end] == '"') {
+            is_quoted = !is_quoted;
+        } else if (is_quoted && value->data[end] == '\\' && end + 1 < value->size) {
+            end++;
+        }
+    }
+    if (start == end) {
+        return (struct hm_bytes){};
+    }
+    const struct hm_bytes directive = {value->data + start, end - start};
+    *value = (struct hm_bytes){value->data + end, value->size - end};
+    return directive;
+}
+
+static bool has_name(struct hm_bytes directive, const char *name)
+{
+    struct hm_bytes own = {directive.data, 0};
+    while (own.size < directive.size && own.data[own.size] != '=' &&
+           !is_blank(own.data[own.size])) {
+        own.size++;
+    }
+    return equals_ignoring_case(own, name);
+}
+
+bool hm_cache_control_append_browser_directives(struct hm_bytes value, struct hm_buf *out)
+{
+    bool is_shared = false;
+    for (struct hm_bytes directive; (directive = pop_directive(&value)).size;) {
+        if (has_name(directive, "public") || has_name(directive, "s-maxage")) {
+            is_shared = true;
+        } else if (!has_name(directive, "private")) { /* private="NAME" covers only one header */
+            hm_buf_append_text(out, ", ");
+            hm_buf_append(out, directive.data, directive.size);
+        }
+    }
+    return is_shared;
+}
+
+bool hm_cache_control_is_cdn_header(struct hm_bytes name)
+{
+    static const char targeted[] = "CDN-Cache-Control"; /* a vendor can prepend its own name */
+    const size_t size = strlen(targeted);
+    return equals_ignoring_case(name, "Surrogate-Control") ||
+           (name.size >= size &&
+            equals_ignoring_case((struct hm_bytes){name.data + name.size - size, size}, targeted));
+}
+
+static bool begins_with_public(struct hm_bytes value)
+{
+    return has_name(pop_directive(&value), "public");
+}
+
+static bool states_public(const struct hm_declared_route *route)
+{
+    return HM_FIND(route->options.headers, route->options.headers_count, header,
+                   equals_ignoring_case(header->name, "Cache-Control") &&
+                       begins_with_public(header->value));
+}
+
+bool hm_cache_control_is_stated_public(const struct hm_site_declaration *site, struct hm_bytes path)
+{
+    if (!HM_FIND(site->routes, site->routes_count, route, states_public(route))) {
+        return false;
+    }
+    HM_AUTO_FREE uint8_t *buffer = hm_alloc(path.size + 1, 1);
+    const struct hm_request_path parsed = hm_request_path_parse(path, buffer);
+    if (parsed.has_dot_segment) {
+        return false;
+    }
+    HM_EACH(site->routes, site->routes_count, route) {
+        if (states_public(route) && hm_request_path_must_match(&parsed, route->prefix) &&
+            !HM_FIND(site->routes, site->routes_count, other,
+                     !hm_bytes_has_prefix(route->prefix, other->prefix) &&
+                         hm_request_path_may_match(&parsed, other->prefix))) {
+            return true;
+        }
+    }
+    return false;
+}
