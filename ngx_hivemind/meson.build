@@ -57,6 +57,7 @@ nginx_http_names = nginx_both_names + [
   'http/steps/service.c',
   'http/steps/shared_caches.c',
   'http/steps/size_limit.c',
+  'http/steps/suffix.c',
   'http/steps/tag_and_hash.c',
   'http/sticky_sessions.c',
   'http/target_access.c',

@@ -1,6 +1,7 @@
 #include "core/service/request_path.h"
 
 #include "core/base/percent_encoding.h"
+#include "core/base/search.h"
 #include "core/service/tags.h"
 
 #include <locale.h>
@@ -122,12 +123,19 @@ static struct segment read_segment(struct hm_bytes decoded, size_t *offset)
     return segment;
 }
 
+static size_t count_dots(struct hm_bytes text)
+{
+    return HM_SUM(text.data, text.size, byte, (size_t)(*byte == '.'));
+}
+
 struct hm_request_path hm_request_path_parse(struct hm_bytes text, uint8_t *buffer)
 {
     struct hm_bytes decoded = decode_path(text, buffer);
     struct hm_request_path path = {.original = text,
                                    .segments.data = buffer,
                                    .may_have_host = decoded.size >= 2 && is_separator(buffer[1])};
+    path.has_encoded_dot = decoded.size < text.size && count_dots(decoded) > count_dots(text);
+    bool follows_slash = true; /* a literal slash has followed the last name */
     for (size_t offset = 0; offset < decoded.size;) {
         struct segment segment = read_segment(decoded, &offset);
         bool may_be_host = path.may_have_host && path.segments.size == 0 && segment.name.size;
@@ -138,7 +146,13 @@ struct hm_request_path hm_request_path_parse(struct hm_bytes text, uint8_t *buff
             memmove(buffer + path.segments.size, segment.name.data, segment.name.size);
             path.segments.size += segment.name.size;
             buffer[path.segments.size++] = '/';
+            if (follows_slash) {
+                path.last_segment_size = 0;
+            }
+            path.last_segment_size += segment.name.size + 1;
+            follows_slash = false;
         }
+        follows_slash |= !segment.has_ambiguous_end;
         /* "/a;x%2Fb/c" is "/a/c" if parameters are removed first, and otherwise "/a/b/c". */
         path.is_incomplete |= segment.has_ambiguous_end && (segment.has_parameters || may_be_host);
     }
@@ -187,17 +201,44 @@ static struct hm_bytes pop_segment_or_script(struct hm_bytes *segments)
     return name;
 }
 
-static bool match_segments(struct hm_bytes segments, bool is_incomplete, struct hm_bytes prefix)
+/* Returns true if `name` is `stem`, a dot, and a suffix in which a backend sees no further dot. */
+static bool has_stem(const struct hm_request_path *path, struct hm_bytes name, struct hm_bytes stem)
+{
+    for (const uint8_t *dot; (dot = memrchr(name.data, '.', name.size));) {
+        name.size = (size_t)(dot - name.data);
+        if (equals_ignoring_case(name, stem)) {
+            return true;
+        }
+        if (!path->has_encoded_dot) {
+            break;
+        }
+    }
+    return false;
+}
+
+/* `segments` is the end of the segments of `path`. */
+static bool match_segments(const struct hm_request_path *path, struct hm_bytes segments,
+                           struct hm_bytes prefix)
 {
     while (prefix.size && segments.size) {
+        bool is_last = segments.size <= path->last_segment_size;
         struct hm_bytes name = pop_segment_or_script(&segments), prefix_rest = prefix;
-        if (equals_ignoring_case(name, pop_segment_or_script(&prefix_rest))) {
+        const struct hm_bytes wanted = pop_segment_or_script(&prefix_rest);
+        if (equals_ignoring_case(name, wanted)) {
             prefix = prefix_rest;
-        } else if (!is_script_name(name)) {
+            continue;
+        }
+        bool is_script = is_script_name(name);
+        bool may_have_suffix =
+            !path->ignores_suffix && prefix_rest.size == 0 && (is_last || is_script);
+        if (may_have_suffix && has_stem(path, name, wanted)) {
+            return true;
+        }
+        if (!is_script) {
             return false;
         }
     }
-    return prefix.size == 0 || is_incomplete;
+    return prefix.size == 0 || path->is_incomplete;
 }
 
 bool hm_request_path_may_match(const struct hm_request_path *path, struct hm_bytes prefix)
@@ -208,14 +249,22 @@ bool hm_request_path_may_match(const struct hm_request_path *path, struct hm_byt
     }
     struct hm_bytes prefix_segments = hm_request_path_parse(prefix, buffer).segments;
     struct hm_bytes segments = path->segments;
-    if (match_segments(segments, path->is_incomplete, prefix_segments)) {
+    if (match_segments(path, segments, prefix_segments)) {
         return true;
     }
     if (!path->may_have_host || segments.size == 0) {
         return false;
     }
     (void)pop_segment(&segments);
-    return match_segments(segments, path->is_incomplete, prefix_segments);
+    return match_segments(path, segments, prefix_segments);
+}
+
+bool hm_request_path_matches_by_suffix(const struct hm_request_path *path, struct hm_bytes prefix)
+{
+    struct hm_request_path plain = *path;
+    plain.ignores_suffix = true;
+    return memchr(path->segments.data, '.', path->segments.size) &&
+           !hm_request_path_may_match(&plain, prefix) && hm_request_path_may_match(path, prefix);
 }
 
 static bool needs_escape(uint8_t byte)

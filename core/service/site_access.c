@@ -109,6 +109,32 @@ bool hm_site_next_dependent_prefix(const struct hm_site_declaration *site,
     return false;
 }
 
+/* ---- suffixes ---- */
+
+/* Returns true if `path` literally spells `file`, the prefix of a route, and `file` adds a suffix
+ * to `prefix`. */
+static bool names_file(struct hm_bytes file, struct hm_bytes prefix,
+                       const struct hm_request_path *path)
+{
+    uint8_t buffer[HM_TAG_BYTES_MAX + 1];
+    if (file.size >= sizeof buffer || !hm_request_path_must_match(path, file)) {
+        return false;
+    }
+    const struct hm_request_path parsed = hm_request_path_parse(file, buffer);
+    return hm_request_path_matches_by_suffix(&parsed, prefix);
+}
+
+/* Returns true if the path matches `prefix` only by its suffix, and a route for that file states
+ * its own `allow`, or with `is_about_logins` its own `login`. */
+static bool has_file_route(const struct hm_site_declaration *site, struct hm_bytes prefix,
+                           const struct hm_request_path *path, bool is_about_logins)
+{
+    return hm_request_path_matches_by_suffix(path, prefix) &&
+           HM_FIND(site->routes, site->routes_count, route,
+                   (is_about_logins ? route->options.states_login : !route->omits_allow) &&
+                       names_file(route->prefix, prefix, path));
+}
+
 /* ---- allowlists ---- */
 
 static hm_route_set set_of_route(const struct hm_site_declaration *site,
@@ -125,7 +151,8 @@ hm_route_set hm_site_find_restrictions(const struct hm_site_declaration *site,
         if (hm_site_route_has_allowlist(route) && hm_request_path_may_match(path, route->prefix) &&
             !HM_FIND(site->routes, site->routes_count, nested,
                      hm_site_route_lifts_allowlist(nested, route) &&
-                         hm_request_path_must_match(path, nested->prefix))) {
+                         hm_request_path_must_match(path, nested->prefix)) &&
+            !has_file_route(site, route->prefix, path, false)) {
             restrictions |= set_of_route(site, route);
         }
     }
@@ -163,6 +190,24 @@ static bool is_exempt(const struct aliased_request *request, struct hm_bytes pre
     return false;
 }
 
+/* Like has_file_route, for the routes that offer the same file of the same service. */
+static bool has_aliased_file_route(const struct aliased_request *request, struct hm_bytes prefix)
+{
+    if (!hm_request_path_matches_by_suffix(request->path, prefix)) {
+        return false;
+    }
+    const struct hm_site_declaration *site = request->site;
+    HM_EACH(site->routes, site->routes_count, route) {
+        const struct hm_declared_route *selected = hm_site_find_route(site, route->prefix);
+        if (states_clients(request, route) &&
+            hm_name_equal(hm_site_service_of(site, selected), &request->alias->service) &&
+            names_file(strip_prefix(selected, route->prefix), prefix, request->path)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns true if the request may reach the pages that `route` serves at the site's path `prefix`.
  * NULL stands for the site's own service. */
 static bool may_reach(const struct aliased_request *request, const struct hm_declared_route *route,
@@ -174,7 +219,7 @@ static bool may_reach(const struct aliased_request *request, const struct hm_dec
     }
     struct hm_bytes backend_prefix = strip_prefix(route, prefix);
     return hm_request_path_may_match(request->path, backend_prefix) &&
-           !is_exempt(request, backend_prefix);
+           !is_exempt(request, backend_prefix) && !has_aliased_file_route(request, backend_prefix);
 }
 
 /* Returns true if `nested` has no `allow`, and so has the allowlist of `route`. */
@@ -235,10 +280,11 @@ hm_route_set hm_site_find_alias_restrictions(const struct hm_site_declaration *s
  * that remains of a request for that route. */
 static void apply_restrictions(const struct hm_site_declaration *site,
                                const struct hm_declared_route *alias, struct hm_bytes text,
-                               struct hm_buf *allow)
+                               bool ignores_suffix, struct hm_buf *allow)
 {
     HM_AUTO_FREE uint8_t *buffer = hm_alloc(text.size + 1, 1);
-    const struct hm_request_path path = hm_request_path_parse(text, buffer);
+    struct hm_request_path path = hm_request_path_parse(text, buffer);
+    path.ignores_suffix = ignores_suffix;
     if (path.has_dot_segment) { /* nginx refuses such a path */
         hm_buf_clear(allow);
         return;
@@ -259,10 +305,10 @@ void hm_site_find_clients(const struct hm_site_declaration *site, struct hm_byte
     if (site->routes_count == 0) {
         return;
     }
-    apply_restrictions(site, NULL, path.size ? path : hm_bytes_of_text("/"), allow);
+    apply_restrictions(site, NULL, path.size ? path : hm_bytes_of_text("/"), false, allow);
     const struct hm_declared_route *route = hm_site_find_route(site, path);
     if (route && route->strip) {
-        apply_restrictions(site, route, hm_site_backend_path(site, path), allow);
+        apply_restrictions(site, route, hm_site_backend_path(site, path), false, allow);
     }
 }
 
@@ -276,6 +322,14 @@ static void add_login(struct hm_login_need *need, const struct hm_site_login *lo
     } else if (login && !hm_site_login_equal(need->login, login)) {
         need->is_ambiguous = true;
     }
+}
+
+/* `is_by_suffix`: the route of `login` matches only by the suffix of the path. */
+static void add_route_login(struct hm_login_need *need, const struct hm_site_login *login,
+                            bool is_by_suffix)
+{
+    need->is_by_suffix |= is_by_suffix && !hm_site_login_equal(need->login, login);
+    add_login(need, login);
 }
 
 /* Returns true if every backend finds the path below a longer route that states `login`. */
@@ -298,8 +352,9 @@ void hm_site_add_logins(const struct hm_site_declaration *site, const struct hm_
     HM_EACH(site->routes, site->routes_count, route) {
         const struct hm_site_login *login = hm_site_options_login(&route->options);
         if (login && hm_request_path_may_match(path, route->prefix) &&
-            !is_login_replaced(site, route->prefix, path)) {
-            add_login(need, login);
+            !is_login_replaced(site, route->prefix, path) &&
+            !has_file_route(site, route->prefix, path, true)) {
+            add_route_login(need, login, hm_request_path_matches_by_suffix(path, route->prefix));
         }
     }
 }
@@ -334,7 +389,12 @@ void hm_site_add_alias_logins(const struct hm_site_declaration *site,
     HM_EACH(site->routes, site->routes_count, route) {
         const struct hm_site_login *login = hm_site_options_login(&route->options);
         if (login && route != alias && restricts_alias(&request, route)) {
-            add_login(need, login);
+            struct hm_request_path plain = *backend_path;
+            plain.ignores_suffix = true;
+            add_route_login(need, login,
+                            !restricts_alias(&(struct aliased_request){site, alias, &plain,
+                                                                       .is_about_logins = true},
+                                             route));
         }
     }
 }
@@ -359,6 +419,7 @@ struct hm_login_need hm_site_find_login(const struct hm_site_declaration *site,
 
 /* ---- rule 5 ---- */
 
+/* Ignores suffixes, so that releases 2.1 and 3.0 accept the same files. */
 static bool have_same_clients(const struct hm_site_declaration *site,
                               const struct hm_declared_route *a, const struct hm_declared_route *b)
 {
@@ -366,8 +427,8 @@ static bool have_same_clients(const struct hm_site_declaration *site,
     HM_LOCAL(hm_buf, second);
     hm_buf_append_text(&first, HM_ALLOW_ANY);
     hm_buf_append_text(&second, HM_ALLOW_ANY);
-    apply_restrictions(site, NULL, a->prefix, &first);
-    apply_restrictions(site, NULL, b->prefix, &second);
+    apply_restrictions(site, NULL, a->prefix, true, &first);
+    apply_restrictions(site, NULL, b->prefix, true, &second);
     return hm_site_allow_equal(hm_buf_view(&first), hm_buf_view(&second));
 }
 

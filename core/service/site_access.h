@@ -81,6 +81,7 @@ void hm_site_find_clients(const struct hm_site_declaration *site, struct hm_byte
 struct hm_login_need {
     const struct hm_site_login *login; /* points into the declaration */
     bool is_ambiguous; /* the request may need a second, different login, and must be refused */
+    bool is_by_suffix; /* a route's login applies only because of the path's suffix */
 };
 
 /* Adds the logins of all interpretations of `path`, which must not have a dot segment. */

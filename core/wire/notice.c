@@ -46,6 +46,19 @@ const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
             .opens = "the cache can then serve everything below PREFIX to every client, without "
                      "the allowlist and the login",
         },
+    [HM_NOTICE_ROUTE_SUFFIX] =
+        {
+            .code = "route_suffix",
+            .role = "nginx",
+            .log_level = HM_LOG_ERROR,
+            .effect = "nginx refused a file such as /admin.css to a page of the site, because the "
+                      "allowlist or the login of /admin also covers that prefix with a suffix",
+            .remedy = "if the file is public, add this route to the site",
+            .template = "{prefix: FILE, service: SERVICE, allow: any, login: none}",
+            .opens = "every client that the site's own allowlist admits can then request FILE "
+                     "without a login. Rails and similar frameworks serve the restricted page "
+                     "itself under any suffix, unless such a file exists",
+        },
 };
 
 static bool is_harmless(uint8_t byte)

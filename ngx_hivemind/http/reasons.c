@@ -10,6 +10,7 @@ static const struct {
     [NGX_HIVEMIND_TOO_MANY_HOSTS] = {"too_many_hosts", NGX_HTTP_BAD_REQUEST},
     [NGX_HIVEMIND_SITE_ALLOWLIST] = {"site_allowlist", NGX_HTTP_FORBIDDEN},
     [NGX_HIVEMIND_ROUTE_ALLOWLIST] = {"route_allowlist", NGX_HTTP_FORBIDDEN},
+    [NGX_HIVEMIND_ROUTE_SUFFIX] = {"route_suffix", NGX_HTTP_FORBIDDEN},
     [NGX_HIVEMIND_UNKNOWN_SITE] = {"unknown_site", NGX_HTTP_NOT_FOUND},
     [NGX_HIVEMIND_NO_INSTANCE] = {"no_instance", NGX_HTTP_BAD_GATEWAY},
     [NGX_HIVEMIND_SPLIT_EXCLUDES] = {"split_excludes", NGX_HTTP_BAD_GATEWAY},

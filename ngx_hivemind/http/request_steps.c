@@ -25,6 +25,7 @@
 #include "ngx_hivemind/http/steps/service.h"
 #include "ngx_hivemind/http/steps/shared_caches.h"
 #include "ngx_hivemind/http/steps/size_limit.h"
+#include "ngx_hivemind/http/steps/suffix.h"
 #include "ngx_hivemind/http/steps/tag_and_hash.h"
 #include "ngx_hivemind/http/upstream_request.h"
 #include "ngx_hivemind/process/shared_memory.h"
@@ -37,6 +38,7 @@ static ngx_http_hivemind_site_step check_access;
 static ngx_http_hivemind_site_step *const access_steps[] = {
     ngx_http_hivemind_check_allowlist, /* allowlist.c: `allow` of the site */
     ngx_http_hivemind_check_path, /* path.c: the spellings of the path, and `allow` of its routes */
+    ngx_http_hivemind_check_suffix,          /* suffix.c: `allow` of /admin, for /admin.json */
     ngx_http_hivemind_check_redirect_target, /* redirect_target.c: the same, for its target */
 };
 

@@ -12,6 +12,7 @@
 struct ngx_http_hivemind_logins {
     const struct hm_site_login *original; /* of the path that the client sent */
     const struct hm_site_login *current;
+    bool is_by_suffix; /* see struct hm_login_need */
 };
 
 struct ngx_http_hivemind_site_request;
@@ -29,6 +30,7 @@ struct ngx_http_hivemind_site_request {
     bool states_login;          /* a site that the request names has the key `login` */
     bool follows_redirect;      /* if `site` is a redirected name, its target's rules apply too */
     struct ngx_http_hivemind_logins logins; /* those of `site` that the path needs */
+    hm_route_set suffix_restrictions; /* the allowlists that apply only by the path's suffix */
 };
 
 /* Returns true if the request gets the redirect of its host name, and no page. */

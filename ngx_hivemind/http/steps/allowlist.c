@@ -65,7 +65,8 @@ ngx_int_t ngx_http_hivemind_check_allowlist(struct ngx_http_hivemind_site_reques
 
 ngx_int_t ngx_http_hivemind_check_route_allowlists(ngx_http_request_t *r,
                                                    const struct hm_site *site,
-                                                   hm_route_set restrictions)
+                                                   hm_route_set restrictions,
+                                                   enum ngx_hivemind_reason reason)
 {
     if (restrictions == 0) {
         return NGX_OK;
@@ -74,7 +75,7 @@ ngx_int_t ngx_http_hivemind_check_route_allowlists(ngx_http_request_t *r,
     for (; restrictions; restrictions &= restrictions - 1) {
         const struct hm_declared_route *route = &site->routes[__builtin_ctz(restrictions)];
         if (!admits_client(r, (struct ngx_hivemind_allowlists){site, route})) {
-            return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
+            return ngx_http_hivemind_refuse(r, reason);
         }
     }
     return note_admission(r);

@@ -1,6 +1,7 @@
 /* The key `allow`: the IP allowlists of a site and of its routes. */
 #pragma once
 
+#include "ngx_hivemind/http/reasons.h"
 #include "ngx_hivemind/http/site_request.h"
 
 #include <ngx_config.h>
@@ -11,9 +12,11 @@
 
 /* The step that applies the allowlists that cover all paths of the site. */
 ngx_int_t ngx_http_hivemind_check_allowlist(struct ngx_http_hivemind_site_request *request);
-/* Applies the allowlists of some routes of a site. Returns NGX_OK or an HTTP status. */
+/* Applies the allowlists of some routes of a site. Returns NGX_OK or an HTTP status, and records
+ * `reason` for a refusal. */
 ngx_int_t ngx_http_hivemind_check_route_allowlists(ngx_http_request_t *r,
                                                    const struct hm_site *site,
-                                                   hm_route_set restrictions);
+                                                   hm_route_set restrictions,
+                                                   enum ngx_hivemind_reason reason);
 
 #pragma GCC visibility pop

@@ -10,6 +10,7 @@
 #include "ngx_hivemind/http/reasons.h"
 #include "ngx_hivemind/http/steps/redirect.h"
 #include "ngx_hivemind/http/steps/shared_caches.h"
+#include "ngx_hivemind/http/steps/suffix.h"
 
 /* nginx's default limit for a request line is 8k, and the identity provider adds parameters. */
 #define TARGET_BYTES_MAX 6144u
@@ -70,6 +71,11 @@ static enum verdict read_verdict(const ngx_http_upstream_t *upstream)
         return status >= NGX_HTTP_OK && status < NGX_HTTP_SPECIAL_RESPONSE ? VERDICT_ADMIT
                                                                            : VERDICT_NONE;
     }
+}
+
+static bool is_refusal(enum verdict verdict)
+{
+    return verdict != VERDICT_NONE && verdict != VERDICT_ADMIT;
 }
 
 bool ngx_http_hivemind_has_verdict(const ngx_http_upstream_t *upstream)
@@ -267,6 +273,9 @@ bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struc
         return NGX_AGAIN;
     }
     if (check && check->stage == NGX_HIVEMIND_CHECK_ENDED) {
+        if (logins.is_by_suffix && is_refusal(read_verdict(check->upstream))) {
+            ngx_http_hivemind_report_login_suffix(r, site);
+        }
         check->status = apply_answer(r, check);
         check->stage =
             check->status == NGX_OK ? NGX_HIVEMIND_CHECK_ADMITTED : NGX_HIVEMIND_CHECK_REFUSED;

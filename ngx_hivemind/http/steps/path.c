@@ -3,13 +3,42 @@
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/reasons.h"
 #include "ngx_hivemind/http/steps/allowlist.h"
+#include "ngx_hivemind/http/steps/suffix.h"
 #include "ngx_hivemind/routing/prefix_removal.h"
+
+/* `alias` is the route that has removed its prefix from `path`, or NULL. */
+static hm_route_set find_restrictions(const struct hm_site *site,
+                                      const struct hm_declared_route *alias,
+                                      const struct hm_request_path *path)
+{
+    return alias ? hm_site_find_alias_restrictions(&site->declaration, alias, path)
+                 : hm_site_find_restrictions(&site->declaration, path);
+}
+
+/* Leaves the allowlists that apply only by the suffix of the path to suffix.c. */
+static ngx_int_t check_allowlists(struct ngx_http_hivemind_site_request *request,
+                                  const struct hm_declared_route *alias,
+                                  const struct hm_request_path *path)
+{
+    hm_route_set all = find_restrictions(request->site, alias, path);
+    if (all == 0) {
+        return NGX_OK;
+    }
+    struct hm_request_path plain = *path;
+    plain.ignores_suffix = true;
+    hm_route_set restrictions = find_restrictions(request->site, alias, &plain);
+    request->suffix_restrictions |= all & ~restrictions;
+    return ngx_http_hivemind_check_route_allowlists(request->r, request->site, restrictions,
+                                                    NGX_HIVEMIND_ROUTE_ALLOWLIST);
+}
 
 /* Returns NGX_OK if the site's routes allow every interpretation of a path, or an HTTP status.
  * Adds the logins of the path to `need`. */
-static ngx_int_t check_path(ngx_http_request_t *r, const struct hm_site *site, struct hm_bytes text,
+static ngx_int_t check_path(struct ngx_http_hivemind_site_request *request, struct hm_bytes text,
                             struct hm_login_need *need)
 {
+    ngx_http_request_t *r = request->r;
+    const struct hm_site *site = request->site;
     uint8_t *buffer = ngx_pnalloc(r->pool, text.size + 1);
     if (buffer == NULL) {
         return NGX_HTTP_INTERNAL_SERVER_ERROR;
@@ -26,15 +55,16 @@ static ngx_int_t check_path(ngx_http_request_t *r, const struct hm_site *site, s
         hm_site_add_logins(&site->declaration, &path, need);
         need->is_ambiguous |= path.may_have_host;
     }
-    return ngx_http_hivemind_check_route_allowlists(
-        r, site, hm_site_find_restrictions(&site->declaration, &path));
+    return check_allowlists(request, nullptr, &path);
 }
 
 /* Checks what remains of `text` after `route` has removed its prefix. Returns as check_path. */
-static ngx_int_t check_stripped_path(ngx_http_request_t *r, const struct hm_site *site,
+static ngx_int_t check_stripped_path(struct ngx_http_hivemind_site_request *request,
                                      const struct hm_declared_route *route, struct hm_bytes text,
                                      struct hm_login_need *need)
 {
+    ngx_http_request_t *r = request->r;
+    const struct hm_site *site = request->site;
     uint8_t *buffer = ngx_pnalloc(r->pool, 2 * text.size + 1);
     if (buffer == NULL) {
         return NGX_HTTP_INTERNAL_SERVER_ERROR;
@@ -55,21 +85,22 @@ static ngx_int_t check_stripped_path(ngx_http_request_t *r, const struct hm_site
     if (site->has_login) {
         hm_site_add_alias_logins(&site->declaration, route, &path, need);
     }
-    return ngx_http_hivemind_check_route_allowlists(
-        r, site, hm_site_find_alias_restrictions(&site->declaration, route, &path));
+    return check_allowlists(request, route, &path);
 }
 
 /* Checks a path with and without the prefix that its route removes. Returns as check_path. */
-static ngx_int_t check_path_forms(ngx_http_request_t *r, const struct hm_site *site,
+static ngx_int_t check_path_forms(struct ngx_http_hivemind_site_request *request,
                                   struct hm_bytes text, struct hm_login_need *need)
 {
-    ngx_int_t status = check_path(r, site, text, need);
+    ngx_http_request_t *r = request->r;
+    const struct hm_site *site = request->site;
+    ngx_int_t status = check_path(request, text, need);
     if (status != NGX_OK || !site->strips) {
         return status;
     }
     const struct hm_declared_route *route =
         hm_site_find_route(&site->declaration, ngx_http_hivemind_get_path(r));
-    return route && route->strip ? check_stripped_path(r, site, route, text, need) : NGX_OK;
+    return route && route->strip ? check_stripped_path(request, route, text, need) : NGX_OK;
 }
 
 /* Returns true if `error_page` has replaced the URI. A named location keeps the URI. */
@@ -81,17 +112,18 @@ static bool is_error_page(const ngx_http_request_t *r)
 /* Checks the path that the client sent, and the path that nginx has normalized or rewritten. The
  * configuration decides which of the two paths the backend receives. Returns as check_path. The
  * needs may be NULL if the site has no login. */
-static ngx_int_t check_routes(ngx_http_request_t *r, const struct hm_site *site,
+static ngx_int_t check_routes(struct ngx_http_hivemind_site_request *request,
                               struct hm_login_need *original_need,
                               struct hm_login_need *current_need)
 {
+    ngx_http_request_t *r = request->r;
     struct hm_bytes current = {r->uri.data, r->uri.len};
     struct hm_bytes original = ngx_http_hivemind_get_original_path(r);
     ngx_int_t status = NGX_OK;
     if (r == r->main && !is_error_page(r) && !hm_bytes_equal(original, current)) {
-        status = check_path_forms(r, site, original, original_need);
+        status = check_path_forms(request, original, original_need);
     }
-    return status == NGX_OK ? check_path_forms(r, site, current, current_need) : status;
+    return status == NGX_OK ? check_path_forms(request, current, current_need) : status;
 }
 
 static bool has_byte(ngx_str_t text, u_char byte)
@@ -102,12 +134,14 @@ static bool has_byte(ngx_str_t text, u_char byte)
 /* Like check_routes, for a site with a login. A login service may read "//admin/health" or
  * "/health#/../admin" as "/health", so such paths are refused. So is an encoded line break, with
  * which `$uri` in a directive would add the client's own headers to the backend's request. */
-static ngx_int_t check_login_routes(ngx_http_request_t *r, const struct hm_site *site,
-                                    struct ngx_http_hivemind_logins *logins)
+static ngx_int_t check_login_routes(struct ngx_http_hivemind_site_request *request)
 {
+    ngx_http_request_t *r = request->r;
+    const struct hm_site *site = request->site;
     struct hm_login_need original = {0}, current = {0};
-    ngx_int_t status = check_routes(r, site, &original, &current);
-    *logins = (struct ngx_http_hivemind_logins){original.login, current.login};
+    ngx_int_t status = check_routes(request, &original, &current);
+    request->logins = (struct ngx_http_hivemind_logins){
+        original.login, current.login, original.is_by_suffix || current.is_by_suffix};
     bool is_ambiguous = original.is_ambiguous || current.is_ambiguous;
     bool is_unsafe = has_byte(r->unparsed_uri, '#') || has_byte(r->uri, CR) || has_byte(r->uri, LF);
     if (status == NGX_OK && (is_ambiguous || is_unsafe || ngx_http_hivemind_lacks_headers(r))) {
@@ -116,6 +150,9 @@ static ngx_int_t check_login_routes(ngx_http_request_t *r, const struct hm_site 
             "hivemind: invalid path: \"%*s\" has a login, so a path cannot contain \"#\" or a "
             "line break, begin with two separators, or match two different logins",
             site->name_size, site->name);
+        if (is_ambiguous && request->logins.is_by_suffix) {
+            ngx_http_hivemind_report_login_suffix(r, site);
+        }
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
     }
     return status;
@@ -125,8 +162,7 @@ ngx_int_t ngx_http_hivemind_check_path(struct ngx_http_hivemind_site_request *re
 {
     const struct hm_site *site = request->site;
     if (site->has_login) {
-        return check_login_routes(request->r, site, &request->logins);
+        return check_login_routes(request);
     }
-    return site->declaration.routes_count ? check_routes(request->r, site, nullptr, nullptr)
-                                          : NGX_OK;
+    return site->declaration.routes_count ? check_routes(request, nullptr, nullptr) : NGX_OK;
 }

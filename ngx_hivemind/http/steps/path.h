@@ -11,7 +11,7 @@
 #pragma GCC visibility push(hidden)
 
 /* The step that refuses an ambiguous path, applies the allowlists of the routes that match the
- * path, and sets `logins`. */
+ * path, and sets `logins` and `suffix_restrictions`. */
 ngx_int_t ngx_http_hivemind_check_path(struct ngx_http_hivemind_site_request *request);
 
 #pragma GCC visibility pop

@@ -73,7 +73,7 @@ def backend_path(route, path):
 
 
 def canonical_spelling(path):
-    return "/" + path.lower().replace(";x", "").lstrip("/")
+    return "/" + path.lower().replace(";x", "").removesuffix(".json").lstrip("/")
 
 
 def guarding_routes(rules, path):

@@ -273,6 +273,7 @@ def test_error_reasons_appear_in_the_documented_log_format():
         expect(400, "too_many_hosts", "-", SHOP, "/", {"X-Forwarded-Host": ",".join(["other.example"] * 17)})
         expect(403, "site_allowlist", "-", "admin.example")
         expect(403, "route_allowlist", "-", SHOP, "/admin")
+        expect(403, "route_suffix", "-", SHOP, "/admin.json")
         expect(404, "unknown_site", "-", "other.example")
         expect(200, "no_instance", "absent", SHOP, "/absent")
         expect(502, "split_excludes", "shop", "new.example")

@@ -70,9 +70,22 @@ TEST(every_spelling_of_a_prefix_matches)
     expect_services("E", "/v;1 /V;1/x");
 }
 
+TEST(a_suffix_without_a_further_dot_matches)
+{
+    expect_services("A", "/admin.json /ADMIN.Json/ /admin.json;a.b /admin.json. /admin%2ejson");
+    expect_services("A", "/admin.php/x/y /index.php/admin.json /index.phpadmin.a //host/admin.a");
+    /* Rails matches the path before it decodes the path. */
+    expect_services("A", "/admin.a%2eb /admin.%2ea /admin.a%2fb /admin.a\\b%2f%2fc/");
+    expect_services("BC", "/api/keys.json");
+    expect_services("D", "/B%C3%9CRO.json");
+    expect_services("", "/admin.3f2a.js /admin.css/x /admin.v2/a%2fb /admins.json /x/admin.json");
+    expect_services("", "/admin.a%20b.js /admin.a%2f/b /api.json/keys /admin/help/a.json");
+    expect_services("A", "/admin/help.json");
+}
+
 TEST(other_paths_do_not_match)
 {
-    expect_services("", "/ // /administrator /admi /admin-x /admin.css /.admin /x/admin /ad%20min");
+    expect_services("", "/ // /administrator /admi /admin-x /.admin /x/admin /ad%20min");
     expect_services("", "/;jsessionid=1 /x;admin /x;a%2fb/admin /.well-known /a..b /... /..a /%");
     expect_services("", "/b%C3%A4ro /index.php /index.php/x/admin /%e2%84");
     expect_services("B", "/api/a%2Fb /api//x /api/x;jsessionid=a%2Fb /api/http://x/admin");

@@ -41,6 +41,18 @@ TEST(a_route_without_allow_changes_no_allowlist)
         {"/admin - " OFFICE "\n/admin/reports reports any", "/admin/reports", "any"},
         {"/a - " OFFICE "\n/a/b b -\n/a/b/help - any", "/a/b/help", "any"},
         {"/a a " OFFICE "\n/a/b b -\n/a/b/c - " PARTNER, "/a/b/c", ""},
+        /* suffixes */
+        {"/admin - " OFFICE "\n/admin.css shop -", "/admin.css", OFFICE},
+        {"/admin - " OFFICE "\n/admin.css shop any", "/admin.css", "any"},
+        {"/Admin - " OFFICE "\n/admin.css - " PARTNER, "/admin.css", PARTNER},
+        {"/admin - " OFFICE "\n/admin.css shop any", "/admin.json", OFFICE},
+        {"/admin - " OFFICE "\n/admin. shop any", "/admin.", OFFICE},
+        {"/admin - " OFFICE "\n/admin.php shop any", "/admin.php/users", "any"},
+        {"/admin - " OFFICE "\n/admin.php shop any", "/admin.php/admin", OFFICE},
+        {"/a shop any\n/a/admin - " OFFICE, "/a/admin.json", OFFICE},
+        {"/admin - " OFFICE "\n/admin.css api any\n/v1 shop - strip", "/v1/admin.css", OFFICE},
+        {"/admin - " OFFICE "\n/v1 shop - strip\n/v1/admin.css - " PARTNER, "/v1/admin.css",
+         PARTNER},
         /* aliases */
         {"/admin - " OFFICE "\n/v1 shop - strip", "/v1/admin", OFFICE},
         {"/admin - " OFFICE "\n/admin/x shop -\n/v1 shop - strip", "/v1/admin/x", OFFICE},
@@ -70,6 +82,7 @@ TEST(aliases_of_one_service_need_the_same_clients)
     assert_true(has_conflict("/api api any strip\n/staff api " OFFICE " strip"));
     assert_true(has_conflict("/api api - strip\n/staff - " OFFICE "\n/staff/api api - strip"));
     assert_false(has_conflict("/api api any strip\n/v1 api - strip"));
+    assert_false(has_conflict("/a - " OFFICE "\n/a.v2 api - strip\n/v1 api - strip"));
     assert_false(has_conflict("/api api any strip\n/staff api " OFFICE));
 }
 
