@@ -14,6 +14,7 @@ io_sources = files(
   'disk/key_file.c',
   'disk/token_file.c',
   'os/address_cache.c',
+  'os/boot_id.c',
   'os/command_runner.c',
   'os/crash_report.c',
   'os/default_gateways.c',

@@ -8,6 +8,7 @@ service_sources = files(
   'instance_key.c',
   'instance_pager.c',
   'lost_check.c',
+  'managed_check.c',
   'name_list.c',
   'request_path.c',
   'service_rules.c',

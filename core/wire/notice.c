@@ -59,6 +59,34 @@ const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
                      "without a login. Rails and similar frameworks serve the restricted page "
                      "itself under any suffix, unless such a file exists",
         },
+    [HM_NOTICE_SAVED_ADDRESSES] =
+        {
+            .code = "saved_addresses",
+            .role = "nginx",
+            .log_level = HM_LOG_ERROR,
+            .effect = "after a boot, nginx does not serve this service until nginx has reached the "
+                      "cluster, because the saved random port or address of its container could "
+                      "have passed to a restricted container, or the reverse",
+            .remedy = "publish the service's containers on fixed ports below 32768, without "
+                      "--address, with this line in the Compose file",
+            .template = "ports: ['NODE_IP:PORT:TARGET_PORT']",
+            .opens = "after a boot, nginx then sends the service's requests to whichever "
+                     "application has that port. Give the port to no other application",
+        },
+    [HM_NOTICE_LOST_PORT] =
+        {
+            .code = "lost_port",
+            .role = "host",
+            .log_level = HM_LOG_WARN,
+            .effect =
+                "an instance of this service counts as closed, because a container of another "
+                "service has taken its port. If the service has ended, run `hivemind withdraw "
+                "SERVICE PORT` on that machine",
+            .remedy = "announce the service again on that machine, with its previous options",
+            .template = "hivemind announce SERVICE PORT",
+            .opens = "the service's clients then reach the container's application, without the "
+                     "allowlists and logins of the container's own sites",
+        },
 };
 
 static bool is_harmless(uint8_t byte)

@@ -166,7 +166,8 @@ void hm_shared_ports_on_request(struct hm_module_ctx *ctx, const struct hm_role_
             review_other_hosts(&review, &host);
         }
     }
-    if (is_exhausted(&review)) {
+    /* `announce` takes any reply for a single port as a finding. */
+    if (is_exhausted(&review) && (review.port == 0 || review.warning_count > 0)) {
         hm_buf_append_text(&review.warnings,
                            "not all hosts were searched for ports that public and restricted "
                            "services share. To search a host, run `hivemind doctor` there\n");

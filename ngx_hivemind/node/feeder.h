@@ -25,8 +25,9 @@ struct hm_feeder_config {
     int udp, tcp;
     int control; /* descriptor from hm_control_listen; the feeder takes ownership; -1: none */
     struct hm_endpoint_counts *counts; /* endpoint statistics for routers; may be NULL */
-    bool hidden;                       /* exclude this nginx from DNS answers for sites */
-    bool certificates;                 /* a server uses the cluster's certificates */
+    const struct hm_route_keys *withheld_services; /* see routing/expired_routes.h */
+    bool hidden;       /* exclude this nginx from DNS answers for sites */
+    bool certificates; /* a server uses the cluster's certificates */
     /* The local configuration items that this node publishes (local_config.h). */
     struct hm_bytes local_items;
     struct hm_bytes hiding_servers; /* see hiding_servers.h; borrowed */

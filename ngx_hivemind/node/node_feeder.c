@@ -3,6 +3,7 @@
 #include "core/base/utf8.h"
 #include "core/io/daemon/address_monitor.h"
 #include "core/io/os/address_cache.h"
+#include "core/io/os/boot_id.h"
 #include "core/io/os/loop_handles.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/runtime/store_requests.h"
@@ -64,6 +65,7 @@ struct hm_feeder {
     const struct hm_module *modules[1];
     struct hm_buf line;
     struct hm_endpoint_counts *counts; /* endpoint statistics; may be NULL */
+    const struct hm_route_keys *withheld_services;
     struct hm_https https;
     hm_ms last_tick_at;
     hm_ms next_tick_at;
@@ -104,6 +106,16 @@ static void take_notices(struct hm_module_ctx *ctx)
 {
     struct hm_notice notice;
     for (size_t cursor = 0; hm_notice_slots_take(&only->counts->notices, &cursor, &notice);) {
+        hm_module_raise_notice(ctx, &notice);
+    }
+}
+
+static void raise_withheld_services(struct hm_module_ctx *ctx)
+{
+    HM_EACH(only->withheld_services->items, only->withheld_services->count, service) {
+        const struct hm_notice notice = hm_notice_make(
+            HM_NOTICE_SAVED_ADDRESSES, (struct hm_bytes){service->name, service->size},
+            (struct hm_addr){}, (struct hm_bytes){});
         hm_module_raise_notice(ctx, &notice);
     }
 }
@@ -157,6 +169,7 @@ static void rescan_networks(struct hm_feeder *feeder, const struct hm_addr *own)
 static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
 {
     discard_notices(); /* they precede a reload */
+    raise_withheld_services(ctx);
     hm_https_start(&only->https, ctx);
     rescan_networks(only, hm_module_address(ctx));
     return HM_OK;
@@ -555,6 +568,8 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     feeder->addresses = hm_address_cache_new();
     feeder->modules[0] = &role;
     feeder->counts = config->counts;
+    feeder->withheld_services = config->withheld_services;
+    feeder->builder.boot = hm_route_boot(hm_boot_id());
     feeder->local_items = (struct own_record){HM_LOCAL_CONFIG_SCOPE, config->local_items};
     feeder->hiding_servers = config->hiding_servers;
     feeder->public_address = (struct own_record){HM_NGINX_SCOPE_PUBLIC, config->public_address};

@@ -418,6 +418,7 @@ static void start_feeder(struct ngx_hivemind_conf *conf, int lock)
         .advertise = conf->advertise,
         .control = -1,
         .counts = ngx_hivemind_counts,
+        .withheld_services = &ngx_hivemind_withheld_services,
         .hidden = conf->sites == 0,
         .certificates = conf->has_certificates,
         .local_items = {conf->local_items.data, conf->local_items.len},

@@ -9,6 +9,10 @@
 
 #pragma GCC visibility push(hidden)
 
+/* The saved services that the master process has not loaded (routing/expired_routes.h). The first
+ * reload after the node has synchronized empties the set. */
+extern struct hm_route_keys ngx_hivemind_withheld_services;
+
 /* Creates both tables, once per master process, and loads the files saved by the previous nginx
  * (after a restart or binary upgrade). A reload keeps the tables, so changing "state" loses no
  * routes. */

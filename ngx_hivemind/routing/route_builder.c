@@ -1,6 +1,7 @@
 #include "ngx_hivemind/routing/route_builder.h"
 
 #include "core/node/catalog/module_hosts.h"
+#include "core/service/managed_check.h"
 #include "core/state/sites/declared_sites.h"
 #include "ngx_hivemind/routing/site_rules.h"
 
@@ -10,6 +11,8 @@
 #define PAUSE_US_PER_WORK 2u
 /* The pause of hm_route_builder_postpone. */
 #define WAIT_PAUSE_MS 5u
+/* Container engines choose random ports from the kernel's default range of ephemeral ports. */
+static constexpr uint16_t RANDOM_PORT_MIN = 32768;
 
 /* Marks a route as outdated, unless no route can have the name. */
 static void add_name(struct hm_route_builder *builder, enum hm_route_kind kind,
@@ -206,6 +209,7 @@ static bool find_declaration(const void *context, struct hm_bytes name, struct h
 struct variant {
     const struct hm_service *config;
     bool is_backup;
+    bool is_container;
     bool is_refused;       /* the instances are not endpoints; see is_inner */
     bool is_unprotected;   /* likewise, because they need an allowlist that no name has */
     unsigned required;     /* see hm_instance_scope */
@@ -293,17 +297,25 @@ static const struct variant *find_variant(struct service *service,
     for (uint32_t i = 0; i < config->tags_count; i++) {
         tags[i] = hm_pool_of_tag(hm_name_bytes(&config->tags[i].name));
     }
-    *variant =
-        (struct variant){.config = config,
-                         .is_backup = hm_tags_have_backup(config->tags, config->tags_count),
-                         .is_refused = is_refused,
-                         .required = hm_service_scope(config, service->is_declared).required,
-                         .sites = {(const uint8_t *)sites, config->vhosts_count * sizeof *sites},
-                         .tags = tags};
+    *variant = (struct variant){
+        .config = config,
+        .is_backup = hm_tags_have_backup(config->tags, config->tags_count),
+        .is_container = hm_tags_have_managed_check(config->tags, config->tags_count),
+        .is_refused = is_refused,
+        .required = hm_service_scope(config, service->is_declared).required,
+        .sites = {(const uint8_t *)sites, config->vhosts_count * sizeof *sites},
+        .tags = tags};
     if (!is_refused) {
         add_variant_rules(service, variant);
     }
     return variant;
+}
+
+/* Returns true if a container engine may have chosen the port or the address of a container. */
+static bool has_dynamic_address(const struct hm_service *config)
+{
+    const struct hm_addr own = hm_tags_address(config->tags, config->tags_count);
+    return config->port >= RANDOM_PORT_MIN || !hm_addr_is_none(&own);
 }
 
 static enum hm_table_state state_of_instance(const struct hm_catalog_instance *instance)
@@ -348,6 +360,9 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
         .sites = variant->sites,
         .required = (uint8_t)variant->required,
     };
+    if (variant->is_container && has_dynamic_address(instance->service)) {
+        endpoint.boot = service->batch->builder->boot;
+    }
     struct hm_module_host host = hm_module_hosts_host(instance->host);
     endpoint.is_located = hm_location_of_tags(host.tags, host.tag_count, &endpoint.location);
     if (service->name.size == 0) {

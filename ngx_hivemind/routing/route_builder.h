@@ -21,6 +21,7 @@ struct hm_route_refusal {
 
 /* Tracks the routes that need an update. A zeroed struct is valid. */
 struct hm_route_builder {
+    uint32_t boot;                     /* the current hm_route_boot; the caller sets it */
     struct hm_route_keys outdated;     /* the catalog has changed; oldest first */
     struct hm_route_keys failed;       /* the table was full */
     struct hm_route_keys trusting;     /* services that receive an identity from a login */

@@ -1,5 +1,7 @@
 #include "ngx_hivemind/routing/table_file_format.h"
 
+#include "ngx_hivemind/routing/expired_routes.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -79,7 +81,8 @@ static enum hm_status read_next(struct hm_table_file *file, size_t max_bytes, st
 
 /* Applies routes to the table, up to the first incomplete or corrupt route. Returns the number
  * of bytes consumed. */
-static size_t load_routes(struct hm_bytes bytes, struct hm_writer *writer)
+static size_t load_routes(struct hm_bytes bytes, uint32_t boot, struct hm_expired_routes *expired,
+                          struct hm_writer *writer)
 {
     size_t at = 0;
     struct hm_route route;
@@ -87,9 +90,11 @@ static size_t load_routes(struct hm_bytes bytes, struct hm_writer *writer)
     while (hm_route_open(&route, (struct hm_bytes){bytes.data + at, bytes.size - at}) &&
            hm_route_has_valid_checksum(&route) &&
            hm_route_key_set(&key, route.kind, hm_route_name(&route))) {
+        bool is_expired = hm_expired_routes_set_aside(expired, &key, &route, boot);
         if (route.gone) {
             hm_writer_remove(writer, &key);
-        } else if (hm_writer_put(writer, (struct hm_bytes){route.data, route.size}) != HM_OK) {
+        } else if (!is_expired &&
+                   hm_writer_put(writer, (struct hm_bytes){route.data, route.size}) != HM_OK) {
             break;
         }
         at += route.size;
@@ -116,11 +121,14 @@ static enum hm_status load_header(struct hm_table_file *file)
 static enum hm_status read_on(struct hm_table_file *file, struct hm_writer *writer)
 {
     HM_LOCAL(hm_buf, chunk);
+    struct hm_expired_routes expired = {};
     enum hm_status status = file->read_bytes == 0 ? load_header(file) : HM_OK;
     size_t max_bytes = CHUNK_BYTES;
     while (status == HM_OK && file->read_bytes > 0) {
         status = read_next(file, max_bytes, &chunk);
-        size_t used = status == HM_OK && chunk.size ? load_routes(hm_buf_view(&chunk), writer) : 0;
+        size_t used = status == HM_OK && chunk.size
+                          ? load_routes(hm_buf_view(&chunk), file->boot, &expired, writer)
+                          : 0;
         file->read_bytes += used;
         if (used == 0 && chunk.size == max_bytes && max_bytes < CHUNK_BYTES_MAX) {
             max_bytes *= 2; /* the next route is larger than the chunk */
@@ -131,6 +139,7 @@ static enum hm_status read_on(struct hm_table_file *file, struct hm_writer *writ
             break;
         }
     }
+    hm_expired_routes_release(&expired, file->boot, writer, &file->withheld);
     if (file->read_bytes > 0 && file->read_bytes - HEADER_BYTES >= file->snapshot_bytes) {
         hm_writer_mark_complete(writer);
     }
@@ -297,6 +306,7 @@ void hm_table_file_close(struct hm_table_file *file)
 {
     stop_reading(file);
     stop_writing(file);
+    hm_route_keys_fini(&file->withheld);
     hm_buf_fini(&file->changes);
     hm_buf_fini(&file->replacement);
 }

@@ -12,6 +12,8 @@ struct hm_table_file {
     bool reading;
     int read_fd;
     uint64_t read_bytes;
+    uint32_t boot;                 /* the current hm_route_boot; the caller sets it */
+    struct hm_route_keys withheld; /* the services that were not loaded; see expired_routes.h */
     /* For writing. */
     bool writing;
     int write_fd;

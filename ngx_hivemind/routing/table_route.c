@@ -13,8 +13,8 @@
  * the endpoints; of a certificate its text. Zeros fill the last word.
  *
  * A service's route ends with its index, whose offset takes the place of a virtual host's service.
- * ENDPOINT_BEFORE and `has_other_sites` are never read. They remain because this release loads the
- * saved table of release 1.3. */
+ * `has_other_sites` is never read. It remains because this release loads the saved table of release
+ * 1.3. */
 enum { WORD = 4 };
 
 enum route_word {
@@ -32,8 +32,8 @@ enum endpoint_word {
     ENDPOINT_PORT = 4, /* port, family << 16, removed << 20, located << 21,
                           unseen << 22, sites << 23, state << 24 */
     ENDPOINT_WEIGHT,   /* weight, failing << 16, backup << 17, timed out << 18, local << 19,
-                          required << 20, unresponsive << 23 */
-    ENDPOINT_BEFORE,   /* total weight of the preceding endpoints in the same state */
+                          required << 20, unresponsive << 23, has a boot << 24 */
+    ENDPOINT_BOOT,     /* without that flag: a value that release 2.1 writes, but never reads */
     ENDPOINT_HOST, /* offset of the name within the route, followed by the optional location and the
                       sites: size << 1 | has_other_sites, then the ids */
     ENDPOINT_HOST_SIZE,
@@ -62,6 +62,11 @@ bool hm_route_key_set(struct hm_route_key *key, enum hm_route_kind kind, struct 
     }
     key->hash = hm_hash((uint64_t)kind, (struct hm_bytes){key->name, key->size});
     return true;
+}
+
+uint32_t hm_route_boot(uint64_t boot_id)
+{
+    return hm_crc32c(0, (struct hm_bytes){(const uint8_t *)&boot_id, sizeof boot_id}) | 1;
 }
 
 uint32_t hm_route_site(struct hm_bytes vhost)
@@ -188,8 +193,9 @@ static void put_endpoint(const struct encoder *encoder, size_t number,
     words[ENDPOINT_WEIGHT] =
         endpoint->weight | (uint32_t)endpoint->failing << 16 | (uint32_t)endpoint->is_backup << 17 |
         (uint32_t)endpoint->is_timed_out << 18 | (uint32_t)endpoint->is_local << 19 |
-        (uint32_t)endpoint->required << 20 | (uint32_t)endpoint->is_unresponsive << 23;
-    words[ENDPOINT_BEFORE] = *words_at(encoder, ROUTE_WEIGHTS + endpoint->state);
+        (uint32_t)endpoint->required << 20 | (uint32_t)endpoint->is_unresponsive << 23 |
+        (uint32_t)(endpoint->boot != 0) << 24;
+    words[ENDPOINT_BOOT] = endpoint->boot;
     words[ENDPOINT_HOST] = host;
     words[ENDPOINT_HOST_SIZE] = endpoint->host.size;
     *words_at(encoder, ROUTE_WEIGHTS + endpoint->state) += endpoint->weight;
@@ -494,6 +500,12 @@ struct hm_addr hm_route_address(const struct hm_route *route, uint32_t number)
     struct hm_addr addr = {.family = port >> 16 & 7, .port = (uint16_t)port};
     memcpy(addr.ip, at, sizeof addr.ip);
     return addr;
+}
+
+uint32_t hm_route_endpoint_boot(const struct hm_route *route, uint32_t number)
+{
+    const uint8_t *at = route->data + (ROUTE_WORDS + (size_t)number * ENDPOINT_WORDS) * WORD;
+    return word_at(at, ENDPOINT_WEIGHT) >> 24 & 1 ? word_at(at, ENDPOINT_BOOT) : 0;
 }
 
 bool hm_route_open_index(const struct hm_route *route, struct hm_endpoint_index *out)

@@ -31,7 +31,10 @@ struct hm_table_endpoint {
     bool is_port_unseen;  /* the host has not yet seen the endpoint's port open */
     bool is_backup;       /* the endpoint gets requests only while no other endpoint works */
     bool is_local;        /* the endpoint has the address of this nginx's node */
-    struct hm_name host;  /* the host that announced the endpoint */
+    /* Only for writing: the current hm_route_boot if a container engine has chosen the address, or
+     * else 0. */
+    uint32_t boot;
+    struct hm_name host; /* the host that announced the endpoint */
     bool is_located;
     struct hm_location location; /* location of the host; valid if is_located */
     /* The traits that a name needs for this endpoint to serve it (core/service/site_selection.h).
@@ -56,6 +59,9 @@ static inline enum hm_tier hm_endpoint_tier(const struct hm_table_endpoint *endp
  * address change. The rest derive from the address, because a host's containers may share a
  * port. */
 uint64_t hm_endpoint_cookie(const struct hm_table_endpoint *endpoint);
+
+/* Returns the nonzero value that stands for a result of hm_boot_id in a route. */
+uint32_t hm_route_boot(uint64_t boot_id);
 
 /* Returns the nonzero id of a virtual host. Virtual hosts with colliding ids would share
  * endpoints. */
@@ -160,6 +166,8 @@ HM_MUST_USE bool hm_route_find(const struct hm_route *route, const struct hm_add
                                struct hm_table_endpoint *out);
 /* Reads only the address of endpoint `number`, which is less than `endpoint_count`. */
 struct hm_addr hm_route_address(const struct hm_route *route, uint32_t number);
+/* Likewise reads only the field `boot`. */
+uint32_t hm_route_endpoint_boot(const struct hm_route *route, uint32_t number);
 
 /* Opens the index of a service's route. Returns false if the index is invalid. */
 HM_MUST_USE bool hm_route_open_index(const struct hm_route *route, struct hm_endpoint_index *out);

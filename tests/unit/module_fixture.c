@@ -3,6 +3,7 @@
 #include "core/base/memory.h"
 #include "core/private_api/host_calls.h"
 #include "core/private_api/host_services.h"
+#include "core/private_api/notice_calls.h"
 #include "core/wire/feature.h"
 #include "modules/roles/host/health_checks/port_scanner.h"
 #include "tests/conf_parse.h"
@@ -159,6 +160,7 @@ static struct hm_buf *file_of(struct hm_module_ctx *ctx, const char *file)
     return strcmp(file, "passed") == 0      ? &ctx->passed
            : strcmp(file, "temporary") == 0 ? &ctx->temporary
            : strcmp(file, "drained") == 0   ? &ctx->drained
+           : strcmp(file, "ports") == 0     ? &ctx->ports
                                             : &ctx->saved_file;
 }
 
@@ -171,6 +173,16 @@ void hm_module_save_file(struct hm_module_ctx *ctx, const char *file, struct hm_
 struct hm_bytes hm_module_load_file(struct hm_module_ctx *ctx, const char *file)
 {
     return hm_buf_view(file_of(ctx, file));
+}
+
+void hm_module_raise_notice(struct hm_module_ctx *, const struct hm_notice *)
+{
+    fail_msg("no unit test expects a notice");
+}
+
+bool hm_notice_is_outdated_by(const struct hm_change_note *)
+{
+    return false;
 }
 
 uint64_t hm_module_join_index(const struct hm_module_ctx *ctx)
@@ -249,6 +261,11 @@ bool fixture_port_scan_hangs;
 struct hm_port_scanner *hm_port_scanner_new(void)
 {
     return hm_alloc(1, sizeof(struct hm_port_scanner));
+}
+
+struct hm_port_scanner *hm_port_scanner_copy(const struct hm_port_scanner *)
+{
+    return hm_port_scanner_new();
 }
 
 void hm_port_scanner_free(struct hm_port_scanner *scanner)
@@ -343,6 +360,7 @@ void fixture_fini(struct hm_module_ctx *ctx)
     hm_buf_fini(&ctx->saved_file);
     hm_buf_fini(&ctx->passed);
     hm_buf_fini(&ctx->temporary);
+    hm_buf_fini(&ctx->ports);
     hm_buf_fini(&ctx->drained);
     hm_conf_free(ctx->conf);
     hm_arena_fini(&ctx->arena);

@@ -42,6 +42,7 @@ struct hm_module_ctx {
     struct hm_buf saved_file;
     struct hm_buf passed;    /* content of the file with this name */
     struct hm_buf temporary; /* content of the file with this name */
+    struct hm_buf ports;     /* content of the file with this name */
     uint64_t boot;
     uint64_t boot_before;
     struct hm_buf drained; /* content of the file with this name */

@@ -156,13 +156,52 @@ static bool serves_address(const struct hm_addr *held, const struct hm_addr *add
 struct port_search {
     struct hm_diag_support diag;
     const char *proc_directory;
-    bool is_own; /* the addresses of the queries are local addresses */
+    bool is_own; /* the addresses of the queries without `may_be_remote` are local addresses */
     struct hm_port_query *queries;
     size_t count;
 };
 
+static bool has_socket(const struct hm_socket_set *set, uint32_t inode)
+{
+    return HM_FIND(set->inodes, set->count, one, *one == inode) != NULL;
+}
+
+bool hm_socket_sets_overlap(const struct hm_socket_set *a, const struct hm_socket_set *b)
+{
+    return HM_FIND(a->inodes, a->count, inode, has_socket(b, *inode)) != NULL;
+}
+
+static void add_socket(struct hm_socket_set *set, uint32_t inode)
+{
+    if (has_socket(set, inode)) {
+        return;
+    }
+    HM_EACH(set->inodes, set->count, one) {
+        uint32_t higher = hm_max(*one, inode);
+        *one = hm_min(*one, inode);
+        inode = higher;
+    }
+    if (set->count < HM_SOCKET_SET_MAX) {
+        set->inodes[set->count++] = inode;
+    }
+}
+
+static bool is_served_by(const struct port_search *search, const struct hm_port_query *query,
+                         const struct hm_addr *held)
+{
+    if (query->may_be_remote) {
+        return HM_FIND(query->addrs, query->addr_count, addr,
+                       hm_port_lookup_blocks(held, addr) && hm_route_is_own(addr)) != NULL;
+    }
+    return HM_FIND(query->addrs, query->addr_count, addr,
+                   serves_address(held, addr, search->is_own)) != NULL;
+}
+
 static bool needs_protocol(const struct hm_port_query *query, bool tcp)
 {
+    if (query->lists_sockets) {
+        return tcp != query->udp_only;
+    }
     return !query->is_open && !(tcp && query->udp_only);
 }
 
@@ -171,11 +210,13 @@ static bool mark_open_ports(void *context, const struct hm_port_lookup_entry *en
     const struct port_search *search = context;
     bool needs_more = false;
     HM_EACH(search->queries, search->count, query) {
-        if (needs_protocol(query, entry->tcp)) {
-            query->is_open = HM_FIND(query->addrs, query->addr_count, addr,
-                                     serves_address(&entry->addr, addr, search->is_own)) != NULL;
-            needs_more = needs_more || !query->is_open;
+        if (needs_protocol(query, entry->tcp) && is_served_by(search, query, &entry->addr)) {
+            query->is_open = true;
+            if (query->lists_sockets) {
+                add_socket(&query->sockets, (uint32_t)entry->inode);
+            }
         }
+        needs_more = needs_more || needs_protocol(query, entry->tcp);
     }
     return needs_more;
 }
@@ -201,7 +242,8 @@ static bool search_protocol(struct port_search *search, bool tcp)
 bool hm_port_lookup_query(struct hm_diag_support diag, struct hm_port_query *queries, size_t count)
 {
     /* Services share the address of their host. */
-    bool is_own = count && hm_route_is_own(&queries[0].addrs[0]);
+    const struct hm_port_query *usual = HM_FIND(queries, count, query, !query->may_be_remote);
+    bool is_own = usual && hm_route_is_own(&usual->addrs[0]);
     struct port_search search = {diag, "/proc/net", is_own, queries, count};
     return search_protocol(&search, true) && search_protocol(&search, false);
 }

@@ -25,12 +25,28 @@ bool hm_port_lookup_find(uint16_t port, struct hm_port_lookup_entry out[HM_HELD_
  * and :: is assumed to be dual-stack. */
 bool hm_port_lookup_blocks(const struct hm_addr *held, const struct hm_addr *addr);
 
+constexpr size_t HM_SOCKET_SET_MAX = 8;
+
+/* Identifies the listeners of a port by their lowest inodes, in ascending order. */
+struct hm_socket_set {
+    uint32_t inodes[HM_SOCKET_SET_MAX];
+    uint32_t count;
+};
+
+[[nodiscard]] bool hm_socket_sets_overlap(const struct hm_socket_set *a,
+                                          const struct hm_socket_set *b);
+
 /* A query whether a socket listens at any of a service's addresses. */
 struct hm_port_query {
     struct hm_addr addrs[2]; /* with the same port */
     size_t addr_count;
     bool udp_only; /* ignore TCP sockets */
     bool is_open;  /* the result; initially false */
+    /* Also fills `sockets`, which is initially empty. Ignores UDP sockets without `udp_only`. */
+    bool lists_sockets;
+    /* The address may belong to a container or another machine, and has no listener then. */
+    bool may_be_remote;
+    struct hm_socket_set sockets;
 };
 
 /* The protocols for which sock_diag is tried before /proc. */

@@ -52,7 +52,7 @@ static bool is_gone(const struct target *target, const struct hm_host_service *o
                     const struct hm_containers *all)
 {
     const char *id = hm_host_container(own);
-    struct hm_bytes engine = hm_bytes_of_text(id ? id + strlen(HM_CHECK_CONTAINER) : "");
+    struct hm_bytes engine = hm_bytes_of_text(id ? id + strlen(HM_CHECK_MANAGED) : "");
     struct hm_bytes name = hm_text_word(&engine);
     engine = hm_text_word(&engine);
     if (!id || !hm_bytes_equal(all->engine, engine)) {
@@ -192,7 +192,7 @@ static void on_status(struct hm_host *host)
         struct hm_bytes name = hm_text_word(&line);
         const char *why = (const char *)line.data + 1;
         const char *fix = memmem(line.data, line.size, "; ", 2);
-        snprintf(key, sizeof key, "failing " HM_CHECK_CONTAINER "%.*s", HM_TEXT(name));
+        snprintf(key, sizeof key, "failing " HM_CHECK_MANAGED "%.*s", HM_TEXT(name));
         if (fix) { /* formatted as a shell comment: doctor shows it as a command, and it may come
                       from an image */
             hm_module_status_field(host->ctx, key, "%.*s; # %.*s", (int)(fix - why), why,

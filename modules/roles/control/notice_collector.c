@@ -1,6 +1,7 @@
 #include "modules/roles/control/notice_collector.h"
 
 #include "core/base/memory.h"
+#include "core/node/catalog/module_hosts.h"
 #include "core/node/runtime/node_permissions.h"
 #include "core/private_api/notice_calls.h"
 
@@ -62,13 +63,32 @@ static bool is_first_rule_of_role(const struct hm_notice_rule_row *row)
                           strcmp(other->role, row->role) == 0);
 }
 
+static void find_closed_instance(void *context, const struct hm_module_instance *instance)
+{
+    bool *is_found = context;
+    *is_found |= hm_module_hosts_service(instance)->health == HM_HEALTH_CLOSED;
+}
+
+/* A cluster can have thousands of hosts, and their only rule closes an instance. */
+static bool may_have_notices(const struct hm_module_ctx *ctx, const struct hm_module_member *member,
+                             const char *role)
+{
+    if (strcmp(role, hm_notice_rules[HM_NOTICE_LOST_PORT].role) != 0) {
+        return true;
+    }
+    bool has_closed_instance = false;
+    hm_module_host_instances(ctx, &member->name, find_closed_instance, &has_closed_instance);
+    return has_closed_instance;
+}
+
 static void begin_round(struct hm_notice_collector *collector, const struct hm_module_ctx *ctx)
 {
     const struct hm_module_member *member;
     for (size_t cursor = 0; (member = hm_module_next_member(ctx, &cursor));) {
         HM_EACH(hm_notice_rules, HM_NOTICE_RULE_COUNT, row) {
             if (hm_module_member_has_role(member, row->role) && is_first_rule_of_role(row) &&
-                hm_module_member_has_notices(ctx, &member->id)) {
+                hm_module_member_has_notices(ctx, &member->id) &&
+                may_have_notices(ctx, member, row->role)) {
                 hm_nginx_fanout_add(&collector->fanout, member, row->role);
             }
         }

@@ -221,6 +221,7 @@ static enum hm_status handle_announce(struct hm_host *host, const struct hm_host
     if (request->message->kind != HM_MSG_announce) {
         return publish_change(host, request, &service.name, &addr, requested->timeout_ms);
     }
+    hm_port_history_renew(&hm_host_services_find(&host->settings.services, &service)->history);
     const struct hm_change_instance selector = {.service = service.name,
                                                 .port = service.port,
                                                 .address = addr,
@@ -420,8 +421,16 @@ static enum hm_status reply_with_checks(struct hm_host *host, const struct hm_ho
     uint32_t *count = &reply.checks_reply.checks_count;
     for (size_t i = 0; i < host->settings.services.count && *count < STATES_MAX; i++) {
         const struct hm_host_service *own = host->settings.services.items[i];
-        const struct hm_check *check =
-            hm_host_is_selected(host, own, &intended) ? own->check : NULL;
+        if (!hm_host_is_selected(host, own, &intended)) {
+            continue;
+        }
+        if (own->history.is_displaced) {
+            states[(*count)++] = (struct hm_check_state){
+                own->service.name, own->service.port,
+                hm_bytes_of_text("a container of another service has taken the port. Withdraw "
+                                 "this service, or announce it again")};
+        }
+        const struct hm_check *check = own->check;
         for (; check && *count < STATES_MAX; check = hm_check_next(check)) {
             if (*hm_check_failure_reason(check)) {
                 states[(*count)++] =

@@ -43,12 +43,15 @@ static bool is_undrain_pending(const struct hm_host_service *instance)
 
 static bool is_result_pending(const struct hm_host_service *instance)
 {
-    return !instance->service.draining && hm_check_is_result_pending(instance->check);
+    /* After the report, `announce` sends HM_LOST_PORT_REQUEST. */
+    return instance->history.comparison == HM_PORT_COMPARISON_RUNNING ||
+           (!instance->service.draining && hm_check_is_result_pending(instance->check));
 }
 
 static bool is_unready(const struct hm_host_service *instance)
 {
-    return instance->service.draining || hm_check_find_not_passing(instance->check);
+    return instance->service.draining || instance->history.is_displaced ||
+           hm_check_find_not_passing(instance->check);
 }
 
 static void describe_unready(const struct hm_host_service *instance, struct hm_buf *out)
@@ -59,6 +62,11 @@ static void describe_unready(const struct hm_host_service *instance, struct hm_b
                       "%s is drained and receives no new requests until you run `hivemind undrain "
                       "%s %u`",
                       service->name.text, service->name.text, service->port);
+        return;
+    }
+    if (instance->history.is_displaced) {
+        hm_buf_printf(out, "%s receives no requests, because a container has taken port %u",
+                      service->name.text, service->port);
         return;
     }
     const char *failure = hm_check_failure_reason(hm_check_find_not_passing(instance->check));

@@ -1,7 +1,8 @@
 /* The `host` role, which registers this machine's services with the cluster. */
 #pragma once
 
-#include "modules/roles/host/container_check.h"
+#include "core/service/managed_check.h"
+#include "modules/roles/host/port_tracker.h"
 #include "modules/roles/host/settings.h"
 
 #include <string.h>
@@ -11,6 +12,7 @@ struct hm_host {
     /* Its services also include the services announced by command. */
     struct hm_host_settings settings;
     struct hm_checks checks;
+    struct hm_port_tracker ports;
     /* The whole host is drained, including services announced later, until all services are
      * undrained. */
     bool drain_all;
@@ -42,8 +44,8 @@ struct hm_host_request {
 /* Publishes the host's current services. Returns the config version that contains them. */
 uint64_t hm_host_publish(struct hm_host *host);
 /* Carries a service's state over a reload or re-announcement (`before` is NULL for a new
- * service): the drain state, the check if it is unchanged, and otherwise the health. Adding a
- * check therefore does not take a service out of rotation. */
+ * service): the drain state, the port's history, the check if it is unchanged, and otherwise the
+ * health. Adding a check therefore does not take a service out of rotation. */
 void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
                         struct hm_host_service *after);
 /* Announces a service, replacing any with the same identity. A custom address requires
@@ -56,7 +58,7 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
 static inline const char *hm_host_container(const struct hm_host_service *own)
 {
     const char *id = own->plan.reported ? own->plan.id : NULL;
-    return id && strncmp(id, HM_CHECK_CONTAINER, strlen(HM_CHECK_CONTAINER)) == 0 ? id : NULL;
+    return id && strncmp(id, HM_CHECK_MANAGED, strlen(HM_CHECK_MANAGED)) == 0 ? id : NULL;
 }
 /* Schedules a tick for the next deadline. */
 void hm_host_wake(struct hm_host *host);

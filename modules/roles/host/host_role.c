@@ -1,6 +1,7 @@
 /* Role host: publishes the services of this machine, and their health. */
 #include "core/private_api/host_calls.h"
 #include "core/private_api/host_services.h"
+#include "core/private_api/notice_calls.h"
 #include "core/service/lost_check.h"
 #include "core/service/name_list.h"
 #include "core/service/rule_tags.h"
@@ -8,9 +9,11 @@
 #include "core/service/tags.h"
 #include "core/service/ttl_tag.h"
 #include "core/wire/legacy_phrases.h"
+#include "core/wire/lost_port_request.h"
 #include "modules/modules.h"
 #include "modules/roles/host/extension.h"
 #include "modules/roles/host/host.h"
+#include "modules/roles/host/port_history_file.h"
 
 #include <hivemind/host_requests.h>
 #include <stdlib.h>
@@ -62,7 +65,7 @@ static struct hm_service describe_service(const struct hm_host_service *own)
     struct hm_service service = own->service;
     service.health = own->check ? (uint8_t)hm_check_health(own->check) : HM_HEALTH_UNKNOWN;
     /* A service without an explicit check gets traffic immediately, until its port closes. */
-    if (hm_check_is_closed(own->check)) {
+    if (hm_check_is_closed(own->check) || own->history.is_displaced) {
         service.checked = true;
         service.health = HM_HEALTH_CLOSED;
     }
@@ -132,6 +135,7 @@ static void add_shutdown_tag(struct hm_host_config *config, struct hm_arena *are
 
 uint64_t hm_host_publish(struct hm_host *host)
 {
+    hm_port_tracker_update(host);
     if (host->undecided) {
         HM_ASSERT(host->version == 0);
         return FIRST_VERSION; /* the first version will contain every change made until then */
@@ -159,6 +163,7 @@ void hm_host_wake(struct hm_host *host)
     hm_ms soonest = HM_MIN_OF(services->items, services->count, own, (*own)->expires);
     soonest = hm_min(hm_checks_deadline(&host->checks), soonest);
     soonest = hm_min(hm_host_health_waits_deadline(host), soonest);
+    soonest = hm_min(hm_port_tracker_deadline(host), soonest);
     if (host->undecided) {
         soonest = hm_min(hm_module_now(host->ctx) + UNDECIDED_MS, soonest);
     }
@@ -195,6 +200,7 @@ static enum hm_status init_host(struct hm_module_ctx *ctx, const struct hm_conf_
     hm_module_provide_services(ctx, read_service);
     host->ctx = ctx;
     hm_checks_init(&host->checks, ctx);
+    hm_port_tracker_init(host);
     read_settings(root, host);
     return HM_OK;
 }
@@ -240,6 +246,8 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
     warn_of_addresses(host);
     hm_host_load_check_states(host);
     hm_host_load_temporary(host);
+    hm_port_history_file_load(host);
+    hm_port_tracker_restore(host);
     hm_checks_tick(&host->checks, hm_module_now(ctx));
     if (hm_host_restore_check_states(host)) {
         hm_host_publish(host);
@@ -251,6 +259,9 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
 void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
                         struct hm_host_service *after)
 {
+    if (before && !hm_host_container(before) == !hm_host_container(after)) {
+        after->history = before->history;
+    }
     /* After `undrain`, only a pass releases the instance, even if its check is replaced. */
     bool is_held = before && hm_check_waits(before->check);
     if (before && hm_service_has_lost_check(&before->service)) {
@@ -315,8 +326,16 @@ static void reload_config(struct hm_module_ctx *ctx, const struct hm_conf_node *
     hm_host_settings_fini(&before);
     hm_host_save_announcements(host);
     warn_of_addresses(host);
+    hm_port_tracker_raise_notices(host);
     hm_host_publish(host);
     hm_host_wake(host);
+}
+
+static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
+{
+    if (hm_notice_is_outdated_by(note)) {
+        hm_port_tracker_raise_notices(hm_module_state(ctx));
+    }
 }
 
 static void run_timers(struct hm_module_ctx *ctx, hm_ms now)
@@ -325,6 +344,7 @@ static void run_timers(struct hm_module_ctx *ctx, hm_ms now)
     bool changed = host->undecided;
     changed = hm_checks_tick(&host->checks, now) || changed;
     changed = hm_host_expire(host, now) || changed;
+    changed = hm_port_tracker_update(host) || changed;
     if (hm_host_restore_check_states(host) && changed) {
         hm_host_publish(host);
     }
@@ -379,7 +399,8 @@ static bool is_to_pass(const struct hm_host_service *service)
 
 static bool is_failing(const struct hm_host_service *service)
 {
-    return service->check && hm_check_health(service->check) >= HM_HEALTH_FAILING;
+    return service->history.is_displaced ||
+           (service->check && hm_check_health(service->check) >= HM_HEALTH_FAILING);
 }
 
 static bool is_waiting(const struct hm_host_service *service)
@@ -541,8 +562,8 @@ static void report_status(struct hm_module_ctx *ctx)
     report_refusals(host);
 }
 
-/* Handles a request from an autoscaler. */
-static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+static void handle_autoscaler_request(struct hm_module_ctx *ctx,
+                                      const struct hm_role_request *request)
 {
     const struct hm_module_member *from = hm_module_find_member(ctx, &request->from);
     struct hm_id id = hm_module_node_id(ctx);
@@ -568,11 +589,21 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
         &(struct hm_reply){.status = may ? HM_OK : HM_DENIED, .body = hm_buf_view(&body)});
 }
 
+static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    if (request->number == HM_LOST_PORT_REQUEST) {
+        hm_port_tracker_on_request(hm_module_state(ctx), request);
+    } else {
+        handle_autoscaler_request(ctx, request);
+    }
+}
+
 static void fini_host(struct hm_module_ctx *ctx)
 {
     struct hm_host *host = hm_module_state(ctx);
     hm_host_settings_fini(&host->settings);
     hm_checks_fini(&host->checks);
+    hm_port_tracker_fini(host);
     hm_buf_fini(&host->saved_check_states);
     hm_buf_fini(&host->temporary);
     hm_buf_fini(&host->announced);
@@ -585,6 +616,7 @@ static void fini_host(struct hm_module_ctx *ctx)
 static const struct hm_request_type requests[] = {
     {HM_HOST_LOAD, "load", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_HOST_DRAIN, "drain", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_LOST_PORT_REQUEST, "find lost port", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
     {0},
 };
 
@@ -603,6 +635,7 @@ const struct hm_module hm_host_module = {
     .init = init_host,
     .start = start_host,
     .reload = reload_config,
+    .change = on_change,
     .request = hm_host_request,
     .tick = run_timers,
     .status = report_status,

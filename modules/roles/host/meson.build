@@ -18,6 +18,8 @@ module = {
     'health_checks/run_checks.c',
     'health_waits.c',
     'host_role.c',
+    'port_history_file.c',
+    'port_tracker.c',
     'services.c',
     'settings.c',
   ),

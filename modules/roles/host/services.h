@@ -3,6 +3,7 @@
 
 #include "core/service/service_rules.h"
 #include "modules/roles/host/health_checks/check.h"
+#include "modules/roles/host/port_history.h"
 
 #define HM_HOST_WEIGHT_DEFAULT 100u
 
@@ -18,6 +19,7 @@ struct hm_host_service {
     struct hm_check_plan plan; /* the health check's settings; owns its strings */
     struct hm_check *check;    /* NULL: the service has no check, or the check has not been
                                   started */
+    struct hm_port_history history;
 };
 
 /* A list of services, in which no two have the same name, port and own address. All zero is a valid

@@ -4,9 +4,9 @@
 
 #include "core/io/os/interface_addresses.h"
 #include "core/service/check_tag.h"
+#include "core/service/managed_check.h"
 #include "core/service/tags.h"
 #include "core/wire/notice.h"
-#include "modules/roles/host/container_check.h"
 #include "modules/roles/http/instance_ids.h"
 #include "modules/roles/http/request_target.h"
 #include "modules/roles/http/scope_limits.h"
@@ -217,21 +217,6 @@ static const char *find_foreign_tag(const struct hm_announce *announce)
     return why;
 }
 
-/* Returns true if the tags would make the service look like a container's, which cannot be
- * withdrawn. */
-static bool has_container_check(const struct hm_announce *announce)
-{
-    char tag[HM_TAG_BYTES_MAX + 1];
-    struct hm_check_tag check;
-    for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag);) {
-        if (hm_check_tag_read(tag, &check) && check.kind == HM_CHECK_REPORTED &&
-            strncmp(check.id, HM_CHECK_CONTAINER, strlen(HM_CHECK_CONTAINER)) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void hm_http_limit_registration(struct hm_http_call *call, const struct hm_service *service,
                                 bool keeps_vhosts)
 {
@@ -247,9 +232,10 @@ bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce
 {
     const char *name = announce->service.text;
     const char *scope = call->grant->scope;
-    if (has_container_check(announce)) {
+    /* A service that looks like a container's cannot be withdrawn. */
+    if (hm_tags_have_managed_check(announce->tags, announce->tags_count)) {
         hm_http_refuse(call, 400,
-                       "check IDs that begin with '" HM_CHECK_CONTAINER
+                       "check IDs that begin with '" HM_CHECK_MANAGED
                        "' are reserved for containers; use a different ID");
         return false;
     }

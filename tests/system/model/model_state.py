@@ -7,6 +7,7 @@ import itertools
 
 from model_committed import Committed
 from model_names import FIRST_HOSTS, HOSTS, PORTS
+from model_ports import Ports
 
 MEMBER_STATES = ("running", "paused")
 
@@ -18,6 +19,7 @@ class State:
         self.is_nginx_disconnected = False
         # "working"; "sick" fails only /health; "stopped" has closed its port.
         self.applications = {(host, port): "working" for host in HOSTS for port in PORTS}
+        self.ports = Ports()
         self.registrations = {}  # by key, including those that a failed host has saved
         self.passed = set()  # the keys of the instances whose check has passed at least once
         self.drained = set()  # keys
@@ -50,10 +52,18 @@ class State:
     def is_drained(self, instance):
         return instance.key in self.drained or instance.host in self.drained_hosts
 
+    def is_displaced(self, instance):
+        return any(other.origin == "container" and self.ports.has_lost_port_to(instance, other) for other in self.registrations.values())
+
+    def has_taken_port(self, instance):
+        return any(self.ports.has_lost_port_to(other, instance) for other in self.registrations.values())
+
     def condition(self, instance):
         has_passed = instance.key in self.passed
         if self.is_drained(instance):
             return "draining"
+        if self.is_displaced(instance):
+            return "closed"
         if instance.key in self.undraining:
             return "waiting" if instance.has_active_check else "closed"
         if instance.has_active_check and not has_passed:
@@ -68,6 +78,14 @@ class State:
             self.undraining.discard(instance.key)
             if instance.is_checked:
                 self.passed.add(instance.key)
+                self.ports.note_listener(instance)
+        for instance in self.instances():
+            if instance.key in self.passed and not instance.has_active_check and not self.passes_check(instance):
+                self.ports.note_closed(instance)
+
+    def set_application(self, host, port, mode):
+        self.applications[host, port] = mode
+        self.ports.set_mode((host, port), mode)
 
     # ---- registrations ----
 
@@ -78,6 +96,7 @@ class State:
         elif previous and instance.has_active_check and not previous.has_active_check:
             self.passed.add(instance.key)  # an instance that is in use does not wait for its first check
         self.registrations[instance.key] = instance
+        self.ports.announce(instance, self.select(instance.host))
         self.publish(instance.host)
 
     def publish(self, host, committed=None):
@@ -99,6 +118,11 @@ class State:
         self.delete(instance)
         self.publish(instance.host)
 
+    def expire(self, instance):
+        """The step announces the instance a last time."""
+        self.ports.announce(instance, self.select(instance.host))
+        self.lose(instance)
+
     def stop_container(self, instance):
         """The stop signal drains the instance, but that drain ends with the container."""
         was_drained = instance.key in self.drained
@@ -110,6 +134,7 @@ class State:
     def delete(self, instance):
         """A drain outlasts its instance, and applies to the next instance on the same port."""
         del self.registrations[instance.key]
+        self.ports.delete(instance)
         self.passed.discard(instance.key)
         self.undraining.discard(instance.key)
 

@@ -48,7 +48,7 @@ http {
 """
 
 
-def start_application(text):
+def start_application(text, port=None):
     """A web server that answers this text. Returns its port."""
     class Application(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
@@ -60,7 +60,7 @@ def start_application(text):
         def log_message(self, *args):
             pass
 
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", free_ports(1)[0]), Application)
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", port or free_ports(1)[0]), Application)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     return server.server_address[1]
 

@@ -2,9 +2,8 @@
  * fails, and failing services remain a last resort. This applies only if the node is still the
  * same member. A removed node was offline for long or had crashed, so its services must pass a
  * check first. */
+#include "core/io/os/boot_id.h"
 #include "modules/roles/host/host.h"
-
-#include <stdio.h>
 
 #define PASSED_CHECKS_FILE "passed"
 
@@ -92,11 +91,7 @@ static void restore_previous_health(struct hm_host *host, uint64_t joined)
 void hm_host_load_check_states(struct hm_host *host)
 {
     struct hm_bytes bytes = hm_module_load_file(host->ctx, PASSED_CHECKS_FILE);
-    FILE *start = fopen("/proc/sys/kernel/random/boot_id", "re");
-    if (start) {
-        (void)!fread(&host->machine_start, sizeof host->machine_start, 1, start);
-        fclose(start);
-    }
+    host->machine_start = hm_boot_id();
     hm_buf_append(&host->saved_check_states, bytes.data, bytes.size);
     restore_previous_health(host, 0);
 }
@@ -109,6 +104,7 @@ bool hm_host_restore_check_states(struct hm_host *host)
     }
     host->undecided = false;
     hm_host_restore_temporary(host, joined);
+    hm_port_tracker_restore(host);
     restore_previous_health(host, joined);
     /* Start the checks of the restored temporary services. */
     hm_checks_tick(&host->checks, hm_module_now(host->ctx));

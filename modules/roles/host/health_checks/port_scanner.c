@@ -26,6 +26,14 @@ struct hm_port_scanner *hm_port_scanner_new(void)
     return scanner;
 }
 
+struct hm_port_scanner *hm_port_scanner_copy(const struct hm_port_scanner *original)
+{
+    struct hm_port_scanner *scanner = hm_alloc(1, sizeof *scanner);
+    scanner->diag = original->diag;
+    scanner->lookup_fd = -1;
+    return scanner;
+}
+
 void hm_port_scanner_free(struct hm_port_scanner *scanner)
 {
     if (!scanner) {

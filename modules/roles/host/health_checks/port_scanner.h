@@ -16,6 +16,8 @@ struct hm_port_scan {
 
 /* Creates a scanner. Call this at startup, because the kernel may have to load modules. */
 struct hm_port_scanner *hm_port_scanner_new(void);
+/* Creates a scanner with its own thread, without probing the kernel again. The copy only scans. */
+struct hm_port_scanner *hm_port_scanner_copy(const struct hm_port_scanner *original);
 /* Waits for a running scan, and frees the scanner. Accepts NULL. */
 void hm_port_scanner_free(struct hm_port_scanner *scanner);
 /* Returns true if the port is open. False means that only a scan can decide. */

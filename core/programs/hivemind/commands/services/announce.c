@@ -609,7 +609,10 @@ static int announce_instance(struct hm_invocation *invocation)
     if (code != EXIT_OK) {
         return code;
     }
+    bool is_leaking = false;
     if (hm_change_is_applied(&reply)) {
+        is_leaking = hm_shared_port_is_leaking(&invocation->client, &own->announce,
+                                               reply.change_report.index);
         effect.mixes_protocols = hm_setting_warnings_print(&invocation->client, &own->announce,
                                                            reply.change_report.index);
     }
@@ -618,7 +621,7 @@ static int announce_instance(struct hm_invocation *invocation)
     if (!invocation->options.json && hm_change_is_applied(&reply)) {
         print_advice(invocation, &own->announce, before, &reply.change_report);
     }
-    return code;
+    return is_leaking ? EXIT_FAILED : code;
 }
 
 static int run_announce(struct hm_invocation *invocation)
@@ -647,16 +650,16 @@ const struct hm_command hm_command_announce = {
     .name = "announce",
     .words = "NAME PORT",
     .help = "announce a service on this machine",
-    .doc =
-        "Announce the service NAME on PORT of this machine, and wait for its first health check "
-        "and until all DNS and nginx nodes have the change. This replaces an earlier "
-        "announcement with the same NAME and PORT, including all its settings.\vThe exit code "
-        "is 0 if the announcement is committed. If the instance is not healthy, or some nodes "
-        "do not serve it within the timeout, the command prints a warning and still succeeds, "
-        "unless you use --wait-healthy. The exit code is 1 if a virtual host is rejected, or if a "
-        "declared site or route would lose its last instance. It is "
-        "5 if the announcement was sent to the nodes but cannot be committed because there is "
-        "no quorum.",
+    .doc = "Announce the service NAME on PORT of this machine, and wait for its first health check "
+           "and until all DNS and nginx nodes have the change. This replaces an earlier "
+           "announcement with the same NAME and PORT, including all its settings.\vThe exit code "
+           "is 0 if the announcement is committed. If the instance is not healthy, or some nodes "
+           "do not serve it within the timeout, the command prints a warning and still succeeds, "
+           "unless you use --wait-healthy. The exit code is 1 if a virtual host is rejected, if a "
+           "declared site or route would lose its last instance, or if the port has changed hands "
+           "between a public and a restricted service. It is "
+           "5 if the announcement was sent to the nodes but cannot be committed because there is "
+           "no quorum.",
     .local_option = KEY_LABEL,
     .example = "web 8080",
     .options = options,

@@ -4,6 +4,7 @@
 #include "core/service/availability.h"
 #include "core/service/site_settings.h"
 #include "core/service/split_protocols.h"
+#include "core/wire/lost_port_request.h"
 #include "core/wire/setting_review.h"
 #include "core/wire/site_requests.h"
 
@@ -118,23 +119,44 @@ static bool warn_other_versions(struct hm_client *client, const struct hm_announ
 
 /* ---- reviews by a control node ---- */
 
-static void warn_shared_port(struct hm_client *client, const struct hm_announce *announce,
-                             uint64_t index)
+/* Returns true, after printing an error, if another service has lost the announced port. */
+static bool report_lost_port(struct hm_client *client, const struct hm_announce *announce)
+{
+    HM_LOCAL(hm_buf, body);
+    HM_LOCAL(hm_buf, old);
+    hm_buf_printf(&body, "%s %u", announce->service.text, announce->port);
+    hm_review_request(client, "host", HM_LOST_PORT_REQUEST, hm_buf_view(&body), &old);
+    if (old.size) {
+        hm_print_error("port %u has changed hands: %.*s is still registered there, but the "
+                       "application that it was announced for has stopped or restarted. Run "
+                       "`hivemind withdraw %.*s %u`, or announce %.*s again if both services are "
+                       "one application. The announcement of %s remains in effect",
+                       announce->port, HM_TEXT(old), HM_TEXT(old), announce->port, HM_TEXT(old),
+                       announce->service.text);
+    }
+    return old.size > 0;
+}
+
+bool hm_shared_port_is_leaking(struct hm_client *client, const struct hm_announce *announce,
+                               uint64_t index)
 {
     struct hm_message reply;
     if (!hm_hint_query(client, &HM_MSG(own_instances_query), HM_MSG_instances_reply, &reply)) {
-        return;
+        return false;
     }
     const struct hm_instance_view *other =
         HM_FIND(reply.instances_reply.instances, reply.instances_reply.instances_count, one,
                 one->addr.port == announce->port &&
                     !hm_name_equal_nocase(&one->service, &announce->service));
-    if (other) {
-        HM_LOCAL(hm_buf, body);
-        hm_buf_printf(&body, "%s %u %llu", other->host.text, announce->port,
-                      (unsigned long long)index);
-        hm_review_print(client, "control", HM_SHARED_PORTS_REQUEST, hm_buf_view(&body));
+    if (!other) {
+        return false;
     }
+    HM_LOCAL(hm_buf, body);
+    HM_LOCAL(hm_buf, warnings);
+    hm_buf_printf(&body, "%s %u %llu", other->host.text, announce->port, (unsigned long long)index);
+    hm_review_request(client, "control", HM_SHARED_PORTS_REQUEST, hm_buf_view(&body), &warnings);
+    hm_review_print_warnings(hm_buf_view(&warnings));
+    return warnings.size && report_lost_port(client, announce);
 }
 
 /* Appends the instance that a review examines to the first line of its body. */
@@ -196,7 +218,6 @@ bool hm_replacement_is_refused(struct hm_client *client, const struct hm_instanc
 bool hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,
                                uint64_t index)
 {
-    warn_shared_port(client, announce, index);
     HM_LOCAL(hm_buf, warnings);
     review_names(client, HM_ANNOUNCEMENT_REVIEW_REQUEST, announce, index, &warnings);
     hm_review_print_warnings(hm_buf_view(&warnings));

@@ -3,7 +3,12 @@
  * that sets it. */
 #pragma once
 
+#include "core/service/tags.h"
+
 /* The ID prefix of the service's first check, which is reported externally
  * (core/service/check_tag.h).
  */
-#define HM_CHECK_CONTAINER "container "
+#define HM_CHECK_MANAGED "container "
+
+/* Returns true if one of the tags is such a check. */
+[[nodiscard]] bool hm_tags_have_managed_check(const struct hm_label *tags, uint32_t count);

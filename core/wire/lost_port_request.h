@@ -1,0 +1,9 @@
+/* The request with which `announce` learns whether its instance has taken a lost port. */
+#pragma once
+
+#include <stdint.h>
+
+/* A request of a command to the role `host` on the same node, since release 3.0. The body is
+ * "SERVICE PORT". Returns the name of another service that has lost the port to that instance, or
+ * nothing. */
+constexpr uint32_t HM_LOST_PORT_REQUEST = 3;
