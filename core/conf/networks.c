@@ -21,6 +21,17 @@ bool hm_networks_is_private(const struct hm_addr *addr)
                                                 hm_addr_same_network(&one->addr, one->bits, addr));
 }
 
+/* RFC 6761, RFC 8375, and RFC 6762, appendix G */
+static const char *const private_domains[] = {"internal", "home.arpa", "local",   "test",
+                                              "lan",      "corp",      "home",    "intranet",
+                                              "private",  "localhost", "invalid", "localdomain"};
+
+bool hm_networks_is_private_name(struct hm_bytes name)
+{
+    return HM_FIND(private_domains, HM_COUNT(private_domains), domain,
+                   hm_text_is_within(name, hm_bytes_of_text(*domain)));
+}
+
 static enum hm_network_match find_in_item(struct hm_bytes item, const struct hm_addr *addr)
 {
     char text[HM_ADDR_TEXT_BYTES];

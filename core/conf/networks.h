@@ -14,6 +14,10 @@ enum hm_network_match {
 
 /* Returns true if the keyword `private` matches the address. */
 bool hm_networks_is_private(const struct hm_addr *addr);
+/* Returns true if the name is in a domain that the Internet's DNS does not delegate, such as
+ * home.arpa or internal. `name` must be in lower case, without a trailing dot. It may be a
+ * wildcard. */
+[[nodiscard]] bool hm_networks_is_private_name(struct hm_bytes name);
 /* Matches `addr` against the list. If `addr` is NULL, only validates the list. */
 enum hm_network_match hm_networks_find(struct hm_bytes list, const struct hm_addr *addr);
 /* Returns true if each network of `other` lies within one network of `list`. Invalid items match no

@@ -1,6 +1,7 @@
 #include "ngx_hivemind/https/certificate_orders.h"
 
 #include "core/base/utf8.h"
+#include "core/conf/networks.h"
 #include "core/io/os/text_file.h"
 #include "core/wire/legacy_phrases.h"
 #include "ngx_hivemind/protocol/requests.h"
@@ -175,13 +176,7 @@ static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsi
 /* Returns true if the site's name looks like a public domain name. */
 static bool is_public(struct hm_bytes site)
 {
-    /* RFC 6761, and RFC 6762, appendix G */
-    static const char *const internal[] = {"internal", "home.arpa", "local",   "test",
-                                           "lan",      "corp",      "home",    "intranet",
-                                           "private",  "localhost", "invalid", "localdomain"};
-    return memchr(site.data, '.', site.size) &&
-           !HM_FIND(internal, HM_COUNT(internal), zone,
-                    hm_text_is_within(site, hm_bytes_of_text(*zone)));
+    return memchr(site.data, '.', site.size) && !hm_networks_is_private_name(site);
 }
 
 static bool is_wildcard(struct hm_bytes site)
