@@ -28,10 +28,11 @@ static void log_notice(struct hm_node *node, const struct hm_notice *notice)
 {
     const struct hm_notice_rule_row *row = &hm_notice_rules[notice->rule];
     hm_io_queue_log(node, row->log_level, "notice",
-                    "rule=%s site=%s effect=\"%s\" remedy=\"%s\" template=\"%s\" opens=\"%s\" "
-                    "unverified_peer=%s unverified_path=%s",
-                    row->code, notice->site, row->effect, row->remedy, row->template, row->opens,
-                    hm_addr_is_none(&notice->peer) ? "" : HM_IP_TEXT(&notice->peer), notice->path);
+                    "rule=%s site=%s unverified_peer=%s effect=\"%s\" remedy=\"%s\" "
+                    "template=\"%s\" opens=\"%s\" unverified_path=%s",
+                    row->code, notice->site,
+                    hm_addr_is_none(&notice->peer) ? "" : HM_IP_TEXT(&notice->peer), row->effect,
+                    row->remedy, row->template, row->opens, notice->path);
 }
 
 void hm_module_raise_notice(struct hm_module_ctx *ctx, const struct hm_notice *notice)
