@@ -2,6 +2,8 @@
 
 #include "core/conf/value.h"
 
+#include <limits.h>
+
 struct network {
     struct hm_addr addr;
     unsigned bits;
@@ -15,10 +17,30 @@ static const struct network private_networks[] = {
     {{.family = 4, .ip = {100, 64}}, 10},   {{.family = 6, .ip = {0xfc}}, 7},
     {{.family = 6, .ip = {0xfe, 0x80}}, 10}};
 
+static unsigned read_first_16_bits(const struct hm_addr *addr)
+{
+    return (unsigned)addr->ip[0] << 8 | addr->ip[1];
+}
+
+/* The DNS server calls this function for each query. No private network has a prefix longer than 16
+ * bits, so the unrolled loop is a few comparisons with constants. */
 bool hm_networks_is_private(const struct hm_addr *addr)
 {
-    return hm_addr_is_loopback(addr) || HM_FIND(private_networks, HM_COUNT(private_networks), one,
-                                                hm_addr_same_network(&one->addr, one->bits, addr));
+#pragma GCC unroll 16
+    for (size_t i = 0; i < HM_COUNT(private_networks); i++) {
+        const struct network *network = &private_networks[i];
+        unsigned shift = 16 - network->bits;
+        if (addr->family == network->addr.family &&
+            read_first_16_bits(addr) >> shift == read_first_16_bits(&network->addr) >> shift) {
+            return true;
+        }
+    }
+    return hm_addr_is_loopback(addr);
+}
+
+bool hm_networks_is_neighbor(const struct hm_addr *peer, const struct hm_addr *local)
+{
+    return peer->family == 6 && hm_addr_same_network(local, 64, peer);
 }
 
 /* RFC 6761, RFC 8375, and RFC 6762, appendix G */
@@ -28,8 +50,54 @@ static const char *const private_domains[] = {"internal", "home.arpa", "local", 
 
 bool hm_networks_is_private_name(struct hm_bytes name)
 {
-    return HM_FIND(private_domains, HM_COUNT(private_domains), domain,
-                   hm_text_is_within(name, hm_bytes_of_text(*domain)));
+    /* Unrolled, the loop rejects most public names with a few comparisons with constants. */
+#pragma GCC unroll 16
+    for (size_t i = 0; i < HM_COUNT(private_domains); i++) {
+        struct hm_bytes domain = {(const uint8_t *)private_domains[i], strlen(private_domains[i])};
+        if (name.size >= domain.size && name.data[name.size - domain.size] == domain.data[0] &&
+            hm_text_is_within(name, domain)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns UINT_MAX for a label that is no number of up to three digits, such as 0/25 (RFC 2317). */
+static unsigned parse_label(struct hm_bytes label, unsigned base)
+{
+    unsigned value = 0;
+    for (size_t i = 0; i < label.size; i++) {
+        uint8_t character = label.data[i];
+        unsigned digit = character >= 'a' ? character - 'a' + 10u : character - (unsigned)'0';
+        if (i == 3 || digit >= (character >= 'a' ? base : 10)) {
+            return UINT_MAX;
+        }
+        value = value * base + digit;
+    }
+    return value;
+}
+
+static bool is_private_with_first_16_bits(uint8_t family, unsigned bits)
+{
+    return hm_networks_is_private(
+        &(struct hm_addr){.family = family, .ip = {(uint8_t)(bits >> 8), (uint8_t)bits}});
+}
+
+bool hm_networks_is_private_reverse(uint8_t family, const struct hm_bytes *labels, size_t count)
+{
+    unsigned label_bits = family == 4 ? 8 : 4;
+    unsigned open_bits = 16;
+    unsigned first = 0;
+    for (; open_bits > 0 && count > 0; count--) {
+        unsigned part = parse_label(labels[count - 1], family == 4 ? 10 : 16);
+        if (part >> label_bits != 0) {
+            break;
+        }
+        open_bits -= label_bits;
+        first |= part << open_bits;
+    }
+    return is_private_with_first_16_bits(family, first) &&
+           is_private_with_first_16_bits(family, first | ((1u << open_bits) - 1));
 }
 
 static enum hm_network_match find_in_item(struct hm_bytes item, const struct hm_addr *addr)

@@ -14,10 +14,18 @@ enum hm_network_match {
 
 /* Returns true if the keyword `private` matches the address. */
 bool hm_networks_is_private(const struct hm_addr *addr);
+/* Returns true if a peer is in the IPv6 /64 of the address `local` that it has contacted. The
+ * devices of a home network have such global addresses. */
+[[nodiscard]] bool hm_networks_is_neighbor(const struct hm_addr *peer, const struct hm_addr *local);
 /* Returns true if the name is in a domain that the Internet's DNS does not delegate, such as
  * home.arpa or internal. `name` must be in lower case, without a trailing dot. It may be a
  * wildcard. */
 [[nodiscard]] bool hm_networks_is_private_name(struct hm_bytes name);
+/* Returns true if all addresses of a reverse name are private. `labels` are the name's lower-case
+ * labels before in-addr.arpa (`family` 4) or ip6.arpa (`family` 6), so the last label is the most
+ * significant. The reverse name of ::1 does not count as private. */
+[[nodiscard]] bool hm_networks_is_private_reverse(uint8_t family, const struct hm_bytes *labels,
+                                                  size_t count);
 /* Matches `addr` against the list. If `addr` is NULL, only validates the list. */
 enum hm_network_match hm_networks_find(struct hm_bytes list, const struct hm_addr *addr);
 /* Returns true if each network of `other` lies within one network of `list`. Invalid items match no

@@ -8,6 +8,12 @@ unsigned hm_module_site_traits(const struct hm_records *records, struct hm_bytes
     return hm_site_traits_of(records, name);
 }
 
+bool hm_module_site_has_declaration(const struct hm_records *records, struct hm_bytes name)
+{
+    HM_LOCAL(hm_arena, arena);
+    return hm_site_rules_of(records, name, &(struct hm_name){}, &arena).source.size > 0;
+}
+
 struct hm_name hm_module_site_change_service(const struct hm_change_note *note)
 {
     if (!hm_name_is(&note->scope, HM_SCOPE_SITE_USES)) {

@@ -7,6 +7,9 @@
 
 /* Returns the traits of a lowercase name. */
 unsigned hm_module_site_traits(const struct hm_records *records, struct hm_bytes name);
+/* Returns true if a lowercase name, or a wildcard above that name, is declared. */
+[[nodiscard]] bool hm_module_site_has_declaration(const struct hm_records *records,
+                                                  struct hm_bytes name);
 /* Returns the service of a declaration that a change concerns, or an empty name. */
 struct hm_name hm_module_site_change_service(const struct hm_change_note *note);
 

@@ -87,6 +87,22 @@ const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
             .opens = "the service's clients then reach the container's application, without the "
                      "allowlists and logins of the container's own sites",
         },
+    [HM_NOTICE_PRIVATE_ZONES] =
+        {
+            .code = "private_zones",
+            .role = "dns",
+            .log_level = HM_LOG_WARN,
+            .effect = "the DNS server refused a private name to a client with a public address",
+            .remedy = "add this item to dns.filters on every DNS server, and reload. PEER is the "
+                      "client's network in CIDR notation. ZONES lists all private zones and their "
+                      "reverse zones",
+            .template = "acl: {allow: [PEER, 10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, "
+                        "100.64.0.0/10, 169.254.0.0/16, 127.0.0.0/8, 'fc00::/7', 'fe80::/10', "
+                        "'::1/128'], zones: [ZONES]}",
+            .opens = "PEER can then resolve all names in ZONES. Any acl replaces this default, so "
+                     "everyone can query a zone that you omit, and the server's own IPv6 /64 needs "
+                     "an entry",
+        },
 };
 
 static bool is_harmless(uint8_t byte)

@@ -259,14 +259,16 @@ static void leave_out_other_ports(struct hm_dns_targets *nginx)
 }
 
 /* Returns true if the virtual host resolves to public addresses only: an nginx member has a public
- * address, and the virtual host has no IP allowlist. Declarations are committed state, so
- * the live view and the committed zones agree. */
+ * address, the virtual host has no IP allowlist, and its name is public or declared. Declarations
+ * are committed state, so the live view and the committed zones agree. */
 static bool is_public_site(const struct hm_module_ctx *ctx, const struct hm_dns_targets *proxies,
                            struct hm_bytes site)
 {
+    const struct hm_records *records = hm_module_records(ctx);
     return HM_FIND(proxies->addresses, proxies->address_count, proxy,
                    !hm_addr_is_none(&proxy->public_addr)) &&
-           !(hm_module_site_traits(hm_module_records(ctx), site) & HM_SITE_RESTRICTED);
+           !(hm_module_site_traits(records, site) & HM_SITE_RESTRICTED) &&
+           (!hm_networks_is_private_name(site) || hm_module_site_has_declaration(records, site));
 }
 
 /* The states of an nginx member, best first. A virtual host resolves to the members in the best

@@ -57,6 +57,7 @@ static enum hm_status start_server(struct hm_dns *dns, struct hm_buf *error)
         .transfer_handler = dns->transfer_handler,
         .updater = dns->updater,
         .notify_handler = dns->notify_handler,
+        .refusal_handler = dns->refusal_handler,
         .starts_paused = true,
     };
     return hm_dns_server_start(&config, error, &dns->server);

@@ -37,11 +37,13 @@ struct hm_dns {
      * instances. */
     struct hm_dns_targets proxies;
 
-    /* ---- the server, and its handlers for transfers, updates and NOTIFY (may be NULL) ---- */
+    /* ---- the server, and its handlers for transfers, updates, NOTIFY and refusals (may be NULL)
+     * ---- */
     struct hm_dns_server *server; /* sockets and threads; NULL in the simulator */
     struct hm_dns_transfer_handler *transfer_handler;
     struct hm_dns_updater *updater;
     struct hm_dns_notify_handler *notify_handler;
+    struct hm_dns_refusal_handler *refusal_handler;
 
     /* Changes of settings are batched (dns_role.c), so `zones` lags behind the committed records.
      */

@@ -128,9 +128,11 @@ struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsig
         }
         hm_wipe(environment.secret, sizeof environment.secret);
         filters->ticks = filters->ticks || instance->filter->tick || instance->filter->lookup;
+        filters->has_acl = filters->has_acl || instance->filter->is_acl;
+        filters->has_backends = filters->has_backends || instance->filter->lookup;
         filters->count++;
     }
-    if (HM_FIND(filters->items, filters->count, instance, instance->filter->lookup != NULL)) {
+    if (filters->has_backends) {
         filters->items[filters->count++].filter = &backend_selector;
     }
     return filters;

@@ -25,7 +25,9 @@ struct hm_dns_filter_instance {
 #define HM_DNS_USE_BACKENDS ((enum hm_dns_filter_action)(HM_DNS_DROP + 1))
 
 struct hm_dns_filters {
-    bool ticks; /* at least one filter has a `tick` or `lookup` hook */
+    bool ticks;        /* at least one filter has a `tick` or `lookup` hook */
+    bool has_acl;      /* at least one filter has `is_acl` */
+    bool has_backends; /* at least one filter has a `lookup` hook */
     size_t count;
     struct hm_dns_filter_instance items[];
 };

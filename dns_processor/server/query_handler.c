@@ -103,9 +103,10 @@ static struct hm_bytes target_of(const struct hm_dns_rrset *set, uint32_t i)
 
 /* Appends the addresses of the targets, looked up in the map. Static records have no precomputed
  * additional records, because their targets may be services, whose addresses change. */
-static bool append_target_addresses(struct hm_dns_reply *reply, const struct hm_dns_map *map,
-                                    size_t answer_at, const struct hm_dns_rrset *set,
-                                    uint32_t taken, uint32_t rotation)
+static bool append_target_addresses(struct hm_dns_reply *reply,
+                                    const struct hm_dns_answerer *answerer, size_t answer_at,
+                                    const struct hm_dns_rrset *set, uint32_t taken,
+                                    uint32_t rotation)
 {
     for (uint32_t nth = 0; nth < taken; nth++) {
         uint32_t i = rotated_index(set, nth, rotation);
@@ -116,8 +117,10 @@ static bool append_target_addresses(struct hm_dns_reply *reply, const struct hm_
             repeated |=
                 hm_bytes_equal(target, target_of(set, rotated_index(set, before, rotation)));
         }
-        const struct hm_dns_node *node = repeated ? NULL : hm_dns_map_at(map, target);
-        if (node && !append_addresses(reply, node, answer_at + set->target_offset)) {
+        const struct hm_dns_node *node =
+            repeated ? NULL : hm_dns_map_at(hm_dns_map_of(answerer), target);
+        if (node && !hm_dns_hides_name(answerer, target) &&
+            !append_addresses(reply, node, answer_at + set->target_offset)) {
             return false;
         }
         answer_at += hm_dns_rrset_record(set, i).size;
@@ -156,9 +159,10 @@ static void set_owner_names(const struct hm_dns_reply *reply, size_t at, uint32_
  * always has the same subset; otherwise load balancers that use truncated answers would see
  * servers appear and disappear. Returns false if additional records were omitted. */
 static bool append_set(struct hm_dns_reply *reply, const struct hm_dns_query *query,
-                       const struct hm_dns_map *map, const struct hm_dns_rrset *set,
-                       uint32_t rotation, bool tcp)
+                       const struct hm_dns_answerer *answerer, const struct hm_dns_rrset *set,
+                       bool tcp)
 {
+    uint32_t rotation = answerer->rotation;
     size_t start = reply->size;
     uint32_t wanted = set->max && set->max < set->count ? set->max : set->count;
     uint32_t taken = append_records(reply, set, wanted, rotation);
@@ -178,7 +182,7 @@ static bool append_set(struct hm_dns_reply *reply, const struct hm_dns_query *qu
         return true;
     }
     return set->extra_at ? append_extras(reply, start, set, taken, rotation)
-                         : append_target_addresses(reply, map, start, set, taken, rotation);
+                         : append_target_addresses(reply, answerer, start, set, taken, rotation);
 }
 
 /* Appends the SOA record. Its owner name is a compression pointer into the looked-up name, which
@@ -216,7 +220,7 @@ static bool answer_ds(struct hm_dns_answerer *answerer, struct hm_dns_reply *rep
     const struct hm_dns_rrset *ds = hm_dns_node_find_set(apex, HM_DNS_DS);
     reply->authoritative = true;
     if (ds) {
-        (void)append_set(reply, query, map, ds, answerer->rotation, tcp);
+        (void)append_set(reply, query, answerer, ds, tcp);
     } else {
         append_soa(reply, query, soa, true);
     }
@@ -239,7 +243,7 @@ static enum hm_dns_rcode write_referral(struct hm_dns_answerer *answerer,
     size_t start = reply->size;
     size_t owner_offset = (size_t)query->name_at + query->name.size - apex->name_size;
     uint16_t before = reply->answer_count; /* length of the CNAME chain so far */
-    reply->truncated |= !append_set(reply, query, map, set, answerer->rotation, tcp);
+    reply->truncated |= !append_set(reply, query, answerer, set, tcp);
     if (reply->answer_count < before) {
         return HM_DNS_NOERROR; /* the answer is truncated */
     }
@@ -378,7 +382,7 @@ static struct step search_zones(struct hm_dns_answerer *answerer, struct hm_dns_
         append_soa(reply, at, soa, true);
         return (struct step){node ? HM_DNS_NOERROR : HM_DNS_NXDOMAIN, 0};
     }
-    (void)append_set(reply, at, map, set ? set : cname, answerer->rotation, tcp);
+    (void)append_set(reply, at, answerer, set ? set : cname, tcp);
     answerer->rotation += ROTATION_STEP;
     if (set || reply->truncated) {
         return (struct step){HM_DNS_NOERROR, 0};
@@ -483,7 +487,8 @@ static enum hm_dns_rcode follow_aliases(struct hm_dns_answerer *answerer,
                                         struct step step)
 {
     struct hm_dns_query at = *query;
-    while (step.alias_target_at && follow_cname(chain, &at, reply, step.alias_target_at)) {
+    while (step.alias_target_at && follow_cname(chain, &at, reply, step.alias_target_at) &&
+           !hm_dns_hides_name(answerer, hm_dns_name_bytes(&at.name))) {
         unsigned number; /* unused: counters use the question's zone */
         uint16_t answers_before = reply->answer_count;
         enum hm_dns_lookup_result result =
@@ -608,7 +613,7 @@ ALWAYS_INLINE enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer,
     bool is_apex_dnssec = set && apex && is_in_dnssec_range(query->type) &&
                           (query->type == HM_DNS_DS || hm_dns_zone_signed(zone));
     if (set && !is_apex_dnssec) {
-        (void)append_set(reply, query, map, set, answerer->rotation, tcp);
+        (void)append_set(reply, query, answerer, set, tcp);
         answerer->rotation += ROTATION_STEP;
         return HM_DNS_NOERROR;
     }
@@ -665,6 +670,9 @@ struct hm_dns_answer_result hm_dns_answer(struct hm_dns_answerer *answerer, stru
     enum hm_dns_rcode rcode = query.rcode;
     unsigned zone = HM_DNS_ZONE_NONE;
     if (rcode == HM_DNS_NOERROR) {
+        if (answerer->hides_private_names && hm_dns_query_is_private(&query)) {
+            return (struct hm_dns_answer_result){.outcome = HM_DNS_NEEDS_CLIENT};
+        }
         rcode = look_up(answerer, NULL, &reply, &query, tcp, &zone);
     } else if (rcode == HM_DNS_NOTAUTH) {
         return hm_dns_answer_with_tsig(answerer, NULL, NULL, packet, tcp, out);
@@ -808,6 +816,9 @@ struct hm_dns_answer_result hm_dns_answer_filtered(struct hm_dns_answerer *answe
     struct hm_dns_exchange exchange;
     show_query(&exchange, answerer, client, packet, &query);
     enum hm_dns_filter_action next = hm_dns_filters_query(filters, &exchange);
+    if (answerer->hides_private_names && !is_transfer && hm_dns_query_is_private(&query)) {
+        next = hm_dns_refuse_private_name(answerer, filters, &query, &exchange, next);
+    }
     if (next == HM_DNS_CONTINUE && is_transfer && query.rcode == HM_DNS_NOERROR) {
         enum hm_dns_rcode rcode = HM_DNS_NOERROR;
         size_t size = answerer->transfer_handler->answer(answerer->transfer_handler, answerer,

@@ -5,6 +5,7 @@
 #include "dns_processor/answers/answer_map.h"
 #include "dns_processor/dnssec/signed_answer.h"
 #include "dns_processor/server/filter_chain.h"
+#include "dns_processor/server/private_names.h"
 #include "dns_processor/wire/counters.h"
 #include "dns_processor/wire/delayed_answers.h"
 #include "dns_processor/wire/tsig.h"
@@ -71,6 +72,8 @@ struct hm_dns_notify_handler {
 struct hm_dns_answerer {
     const struct hm_dns_map *map;
     uint16_t udp_payload; /* largest UDP answer: HM_DNS_UDP_MIN .. HM_DNS_UDP_MAX */
+    /* The client of the current query may not resolve private names. Set before each query. */
+    bool hides_private_names;
     /* Changes with each answer, and determines the first record of a set: count * rotation /
      * 2^32. */
     uint32_t rotation;
@@ -81,8 +84,9 @@ struct hm_dns_answerer {
     struct hm_dns_transfer_handler *transfer_handler; /* NULL: queries for transfers are refused */
     /* Further messages of the last answer, which the caller sends; NULL: none. */
     struct hm_dns_stream *stream;
-    struct hm_dns_updater *updater;               /* NULL: updates are refused */
-    struct hm_dns_notify_handler *notify_handler; /* NULL: NOTIFY is not handled */
+    struct hm_dns_updater *updater;                 /* NULL: updates are refused */
+    struct hm_dns_notify_handler *notify_handler;   /* NULL: NOTIFY is not handled */
+    struct hm_dns_refusal_handler *refusal_handler; /* NULL: private names are not restricted */
     struct hm_dnssec_rate_limit allowance;
     struct hm_nsec3_hashes hashes;
 };
@@ -106,8 +110,8 @@ struct hm_dns_answer_result {
 struct hm_dns_answer_result hm_dns_answer(struct hm_dns_answerer *answerer, struct hm_bytes packet,
                                           bool tcp, uint8_t *out);
 
-/* Answers messages of other DNS servers (HM_DNS_NEEDS_CLIENT): queries for transfers, and
- * notifications. Returns the size; 0: send no answer. */
+/* Answers the messages that depend on the client (HM_DNS_NEEDS_CLIENT): queries for transfers and
+ * for hidden private names, and notifications. Returns the size; 0: send no answer. */
 size_t hm_dns_answer_peer(struct hm_dns_answerer *answerer, const struct hm_dns_client *client,
                           struct hm_bytes packet, uint8_t *out);
 /* Answers a NOTIFY message whose TSIG record was removed (notify_handler.c). Returns the response
@@ -129,6 +133,13 @@ struct hm_dns_answer_result hm_dns_answer_with_tsig(struct hm_dns_answerer *answ
                                                     const struct hm_dns_filters *filters,
                                                     const struct hm_dns_client *client,
                                                     struct hm_bytes packet, bool tcp, uint8_t *out);
+
+/* Overrides the decision `next` of the filters for a private name that is hidden from the client.
+ * The transfer handler decides about transfers. Returns the new decision (private_names.c). */
+[[gnu::cold]] enum hm_dns_filter_action
+hm_dns_refuse_private_name(const struct hm_dns_answerer *answerer,
+                           const struct hm_dns_filters *filters, const struct hm_dns_query *query,
+                           struct hm_dns_exchange *exchange, enum hm_dns_filter_action next);
 
 /* Returns the maximum response size for this query. */
 static inline size_t hm_dns_answer_limit(const struct hm_dns_answerer *answerer,
@@ -163,4 +174,17 @@ static inline const struct hm_dns_map *hm_dns_map_of(const struct hm_dns_answere
 static inline const struct hm_dns_filters *hm_dns_filters_of(const struct hm_dns_answerer *answerer)
 {
     return __atomic_load_n(&answerer->filters, __ATOMIC_ACQUIRE);
+}
+
+/* Returns true if public clients may not resolve private names. `filters` may be NULL. */
+static inline bool hm_dns_restricts_private_names(const struct hm_dns_answerer *answerer,
+                                                  const struct hm_dns_filters *filters)
+{
+    return answerer->refusal_handler && !(filters && filters->has_acl);
+}
+
+/* Returns true if the client may not learn the records at a name to which another record points. */
+static inline bool hm_dns_hides_name(const struct hm_dns_answerer *answerer, struct hm_bytes name)
+{
+    return answerer->hides_private_names && hm_dns_name_is_private(name);
 }

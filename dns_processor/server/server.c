@@ -130,6 +130,7 @@ static struct hm_dns_server *server_new(const struct hm_dns_server_config *confi
         .transfer_handler = config->transfer_handler,
         .updater = config->updater,
         .notify_handler = config->notify_handler,
+        .refusal_handler = config->refusal_handler,
     };
     server->stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     server->udp = hm_alloc(config->threads, sizeof *server->udp);
@@ -170,10 +171,12 @@ static void distribute_sockets(struct hm_dns_server *server)
         struct hm_dns_udp *udp = &server->udp[t];
         size_t max_threads = (HM_DNS_THREADS_MAX + server->udp_count - 1) / server->udp_count;
         udp->fds = hm_resize(udp->fds, count * max_threads, sizeof(int));
+        udp->addrs = hm_resize(udp->addrs, count * max_threads, sizeof *udp->addrs);
         udp->fd_count = 0;
         for (size_t i = 0; i < count; i++) {
             const int *fds = server->listeners[i].udp;
             for (unsigned s = t; s < HM_DNS_THREADS_MAX && fds[s] >= 0; s += server->udp_count) {
+                udp->addrs[udp->fd_count] = server->listeners[i].addr;
                 udp->fds[udp->fd_count++] = fds[s];
             }
         }
@@ -324,6 +327,7 @@ void hm_dns_server_stop(struct hm_dns_server *server)
     }
     for (unsigned t = 0; t < server->udp_count; t++) {
         hm_free(server->udp[t].fds);
+        hm_free(server->udp[t].addrs);
     }
     close_fd(&server->stop_fd);
     close_fd(&server->tcp.delayed_fd);

@@ -26,6 +26,8 @@ struct hm_dns_server_config {
     struct hm_dns_updater *updater; /* must outlive the server; NULL: updates are refused */
     /* Must outlive the server; NULL: notifications are refused. */
     struct hm_dns_notify_handler *notify_handler;
+    /* Must outlive the server; NULL: public clients may resolve private names. */
+    struct hm_dns_refusal_handler *refusal_handler;
     bool starts_paused; /* queries wait until hm_dns_server_release */
 };
 

@@ -1,5 +1,7 @@
 #include "dns_processor/server/tcp.h"
 
+#include "core/conf/networks.h"
+
 #include <hivemind/system.h>
 
 #include <errno.h>
@@ -28,6 +30,7 @@ struct source {
 struct connection {
     struct source source;
     struct hm_addr client;
+    bool is_public_client;
     uint64_t number;  /* unique number of the connection */
     unsigned waiting; /* number of updates whose answers are pending */
     hm_ms active_at;  /* time of its last complete query, or of its start */
@@ -121,6 +124,7 @@ static size_t submit_update(struct service *service, struct connection *connecti
 {
     struct hm_dns_answerer *answerer = &service->tcp->answerer;
     struct hm_dns_return_path later = {.client = connection->client,
+                                       .hides_private_names = answerer->hides_private_names,
                                        .tcp = true,
                                        .slot = (uint32_t)(connection - service->connections),
                                        .connection = connection->number};
@@ -143,6 +147,8 @@ answer_message(struct service *service, struct connection *connection, struct hm
     struct hm_dns_client client = {
         .addr = connection->client, .time_ms = hm_dns_time_ms(), .tcp = true};
     hm_dns_count(&answerer->counters.over_tcp);
+    answerer->hides_private_names =
+        connection->is_public_client && hm_dns_restricts_private_names(answerer, filters);
     struct hm_dns_answer_result answered =
         filters ? hm_dns_answer_filtered(answerer, filters, &client, message, out)
                 : hm_dns_answer(answerer, message, true, out);
@@ -344,11 +350,26 @@ static void watch_listeners(struct service *service, uint32_t events)
     }
 }
 
+static bool is_public_client(int fd, const struct hm_addr *client)
+{
+    if (hm_networks_is_private(client)) {
+        return false;
+    }
+    struct sockaddr_storage name;
+    socklen_t size = sizeof name;
+    if (client->family != 6 || getsockname(fd, (struct sockaddr *)&name, &size) != 0) {
+        return true;
+    }
+    struct hm_addr local = hm_socket_addr(&name);
+    return !hm_networks_is_neighbor(client, &local);
+}
+
 static void add_connection(struct service *service, int fd, struct hm_addr client, hm_ms now)
 {
     struct connection *connection = free_slot(service);
     connection->source.fd = fd;
     connection->client = client;
+    connection->is_public_client = is_public_client(fd, &client);
     mark_active(service, connection, now);
     connection->number = ++service->tcp->accepted;
     connection->waiting = 0;

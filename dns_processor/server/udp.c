@@ -1,6 +1,7 @@
 #include "dns_processor/server/udp.h"
 
 #include "core/base/socket_address.h"
+#include "core/conf/networks.h"
 
 #include <netinet/in.h>
 #include <poll.h>
@@ -63,6 +64,33 @@ static void set_response_source(struct msghdr *header)
     }
 }
 
+/* Returns the address to which an IPv6 datagram was sent. Only a socket that is bound to the
+ * wildcard address receives control data. */
+static struct hm_addr find_ipv6_destination(const struct msghdr *header,
+                                            const struct hm_addr *bound)
+{
+    struct hm_addr destination = *bound;
+    const struct cmsghdr *control = CMSG_FIRSTHDR(header);
+    if (control && control->cmsg_level == IPPROTO_IPV6 && control->cmsg_type == IPV6_PKTINFO) {
+        memcpy(destination.ip, CMSG_DATA(control) + offsetof(struct in6_pktinfo, ipi6_addr),
+               sizeof destination.ip);
+    }
+    return destination;
+}
+
+static bool is_from_public_client(const struct msghdr *header, const struct hm_addr *bound)
+{
+    if (bound->family == 4) {
+        const struct sockaddr_in *from = header->msg_name;
+        struct hm_addr client = {.family = 4};
+        memcpy(client.ip, &from->sin_addr, sizeof from->sin_addr);
+        return !hm_networks_is_private(&client);
+    }
+    struct hm_addr client = hm_socket_addr(header->msg_name);
+    struct hm_addr destination = find_ipv6_destination(header, bound);
+    return !hm_networks_is_private(&client) && !hm_networks_is_neighbor(&client, &destination);
+}
+
 /* Sends the answers. Skips a datagram that the kernel refuses, as if it were lost. */
 static void send_all(int fd, struct mmsghdr *messages, unsigned count)
 {
@@ -96,6 +124,7 @@ static size_t submit_update(struct hm_dns_udp *udp, int fd, struct msghdr *heade
 {
     struct hm_dns_answerer *answerer = &udp->answerer;
     struct hm_dns_return_path later = {.client = hm_socket_addr(header->msg_name),
+                                       .hides_private_names = answerer->hides_private_names,
                                        .fd = fd,
                                        .to_size = header->msg_namelen,
                                        .control_size = header->msg_controllen};
@@ -121,8 +150,9 @@ void hm_dns_udp_send(const struct hm_dns_return_path *to, struct hm_bytes messag
 }
 
 /* Receives and answers one batch from a socket. Returns false if nothing was received. */
-static bool serve_batch(struct hm_dns_udp *udp, struct batch *batch, int fd)
+static bool serve_batch(struct hm_dns_udp *udp, struct batch *batch, size_t socket_index)
 {
+    int fd = udp->fds[socket_index];
     for (size_t i = 0; i < BATCH; i++) {
         batch->in[i].msg_hdr.msg_namelen = sizeof batch->from[i];
         batch->in[i].msg_hdr.msg_controllen = HM_DNS_CONTROL_BYTES;
@@ -139,8 +169,11 @@ static bool serve_batch(struct hm_dns_udp *udp, struct batch *batch, int fd)
     unsigned ready = 0;
     const struct hm_dns_filters *filters = hm_dns_filters_of(&udp->answerer);
     uint64_t time_ms = filters ? hm_dns_time_ms() : 0;
+    bool is_restricted = hm_dns_restricts_private_names(&udp->answerer, filters);
     for (int i = 0; i < received; i++) {
         struct msghdr *header = &batch->in[i].msg_hdr;
+        udp->answerer.hides_private_names =
+            is_restricted && is_from_public_client(header, &udp->addrs[socket_index]);
         struct hm_dns_answer_result answered =
             filters ? answer_filtered(udp, filters, batch, i, queries[i], time_ms)
                     : hm_dns_answer(&udp->answerer, queries[i], false, batch->answer[i]);
@@ -181,7 +214,7 @@ void *hm_dns_udp_run(void *argument)
     while (!__atomic_load_n(udp->stopping, __ATOMIC_ACQUIRE)) {
         bool busy = false;
         for (size_t i = 0; i < udp->fd_count; i++) {
-            busy |= serve_batch(udp, batch, udp->fds[i]);
+            busy |= serve_batch(udp, batch, i);
         }
         if (busy) {
             urcu_qsbr_quiescent_state();
@@ -192,7 +225,7 @@ void *hm_dns_udp_run(void *argument)
         urcu_qsbr_thread_online();
     }
     for (size_t i = 0; i < udp->fd_count && *udp->closing; i++) {
-        for (int left = LAST_BATCHES; left > 0 && serve_batch(udp, batch, udp->fds[i]); left--) {
+        for (int left = LAST_BATCHES; left > 0 && serve_batch(udp, batch, i); left--) {
             urcu_qsbr_quiescent_state();
         }
         (void)close(udp->fds[i]);

@@ -8,7 +8,8 @@
 struct hm_dns_udp {
     pthread_t thread;
     struct hm_dns_answerer answerer;
-    int *fds; /* non-blocking sockets, one for each address */
+    int *fds;              /* non-blocking sockets, one for each address */
+    struct hm_addr *addrs; /* the bound address of each socket */
     size_t fd_count;
     int stop_fd; /* becomes readable when the thread is to end */
     /* Set before stop_fd becomes readable, because a busy thread never waits for stop_fd. */

@@ -13,6 +13,7 @@
 /* The destination of a delayed answer. */
 struct hm_dns_return_path {
     struct hm_addr client;
+    bool hides_private_names; /* the client may not resolve private names */
     bool tcp;
     /* UDP: the socket that received the query, and the control data that sets the source address of
      * the answer. */

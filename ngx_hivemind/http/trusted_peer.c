@@ -1,9 +1,8 @@
 #include "ngx_hivemind/http/trusted_peer.h"
 
+#include "core/base/socket_address.h"
 #include "core/conf/networks.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
-
-static constexpr size_t IPV6_NETWORK_BYTES = 8;
 
 /* Returns nullptr if nginx was built without the realip module. */
 static const ngx_module_t *find_realip_module(void)
@@ -43,12 +42,11 @@ static bool is_replaced(ngx_http_request_t *r)
 
 static bool is_neighbor(ngx_connection_t *c, const struct hm_addr *peer)
 {
-    if (peer->family != 6 || ngx_connection_local_sockaddr(c, nullptr, 0) != NGX_OK ||
-        c->local_sockaddr->sa_family != AF_INET6) {
+    if (peer->family != 6 || ngx_connection_local_sockaddr(c, nullptr, 0) != NGX_OK) {
         return false;
     }
-    const struct sockaddr_in6 *local = (const struct sockaddr_in6 *)c->local_sockaddr;
-    return memcmp(&local->sin6_addr, peer->ip, IPV6_NETWORK_BYTES) == 0;
+    struct hm_addr local = hm_socket_addr(c->local_sockaddr);
+    return hm_networks_is_neighbor(peer, &local);
 }
 
 /* Sets `addr` to the parsed `text`, or to no address. */

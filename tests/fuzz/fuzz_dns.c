@@ -222,14 +222,23 @@ static bool hear(struct hm_dns_notify_handler *notified, const struct hm_dns_nam
     return zone->size % 2;
 }
 
+static void check_refusal(struct hm_dns_refusal_handler *, const struct hm_dns_name *,
+                          const struct hm_dns_name *name, const struct hm_addr *)
+{
+    HM_ASSERT(hm_dns_name_is_private(hm_dns_name_bytes(name)));
+}
+
 static void send_query(struct hm_bytes query, bool tcp, uint16_t udp_payload, bool filtered)
 {
     static uint8_t out[HM_DNS_TCP_MAX];
     struct hm_dns_transfer_handler transfer_handler = {.answer = transfer};
     struct hm_dns_notify_handler notified = {.deliver = hear};
     struct hm_dns_client client = {.tcp = tcp};
+    struct hm_dns_refusal_handler refusal_handler = {.deliver = check_refusal};
     struct hm_dns_answerer answerer = {.map = map,
                                        .udp_payload = udp_payload,
+                                       .hides_private_names = query.size > 0 && query.data[0] % 2,
+                                       .refusal_handler = &refusal_handler,
                                        .keys = keys,
                                        .transfer_handler = &transfer_handler,
                                        .notify_handler = &notified};

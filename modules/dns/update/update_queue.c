@@ -263,8 +263,14 @@ static bool is_answer_of_zone(enum hm_dns_rcode rcode)
            rcode == HM_DNS_YXRRSET;
 }
 
-/* Returns true if a prerequisite refers to records that the client may neither query (because of
- * an `acl` filter) nor change. The response would reveal whether they exist. */
+static bool may_query(const struct hm_dns *dns, const struct update *update, struct hm_bytes name)
+{
+    return !(update->from.hides_private_names && hm_dns_name_is_private(name)) &&
+           hm_dns_filters_allow(hm_dns_server_filters(dns->server), &update->from.client, name);
+}
+
+/* Returns true if a prerequisite refers to records that the client may neither query nor change.
+ * The response would reveal whether they exist. */
 static bool refers_to_hidden(const struct hm_dns *dns, const struct update *update,
                              const struct hm_dns_grants *grants, const struct hm_dns_update *read,
                              struct hm_buf *why)
@@ -272,11 +278,11 @@ static bool refers_to_hidden(const struct hm_dns *dns, const struct update *upda
     for (size_t i = 0; i < read->prerequisite_count && !why->size; i++) {
         const struct hm_dns_update_record *record = &read->prerequisites[i];
         uint16_t type = record->type == HM_DNS_ANY ? 0 : record->type;
-        if (!hm_dns_filters_allow(hm_dns_server_filters(dns->server), &update->from.client,
-                                  hm_dns_name_bytes(&record->name)) &&
+        if (!may_query(dns, update, hm_dns_name_bytes(&record->name)) &&
             !hm_dns_grants_allow(grants, &update->tsig.key.name, &record->name, type)) {
             hm_buf_printf(why,
-                          "a prerequisite refers to %s, which the acl filter hides from the client",
+                          "a prerequisite refers to %s, which the client may not query: allow the "
+                          "client in an acl filter",
                           HM_DNS_NAME_TEXT(&record->name));
         }
     }

@@ -32,3 +32,19 @@ TEST(test_intersection_of_networks_keeps_the_kind_of_match, set_up, tear_down)
         }
     }
 }
+
+/* The fast test of the keyword must agree with its list of networks. */
+TEST(test_private_addresses_are_those_of_the_listed_networks, set_up, tear_down)
+{
+    HM_LOCAL(hm_buf, networks);
+    hm_networks_intersect(hm_bytes_of_text("private"),
+                          hm_bytes_of_text("0.0.0.0/1,128.0.0.0/1,::/1,8000::/1"), &networks);
+    for (unsigned head = 0; head <= UINT16_MAX; head++) {
+        for (uint8_t family = 4; family <= 6; family += 2) {
+            struct hm_addr addr = {.family = family,
+                                   .ip = {(uint8_t)(head >> 8), (uint8_t)head, 0xff}};
+            assert_int_equal(hm_networks_is_private(&addr),
+                             hm_networks_find(hm_buf_view(&networks), &addr) == HM_MATCH_NETWORK);
+        }
+    }
+}

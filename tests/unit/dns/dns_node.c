@@ -4,6 +4,7 @@
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
 #include "core/private_api/availability_calls.h"
+#include "core/private_api/notice_calls.h"
 #include "core/wire/message.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/protocol/messages.h"
@@ -224,6 +225,10 @@ const struct hm_name *hm_module_name(const struct hm_module_ctx *ctx)
 const struct hm_addr *hm_module_address(const struct hm_module_ctx *ctx)
 {
     return &ctx->config.addr;
+}
+
+void hm_module_raise_notice(struct hm_module_ctx *, const struct hm_notice *)
+{
 }
 
 const struct hm_module_io *hm_module_io(const struct hm_module_ctx *ctx)

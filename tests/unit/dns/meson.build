@@ -19,6 +19,7 @@ unit_tests += [
   ['dns_name_table', files('test_dns_name_table.c'), [dns]],
   ['dns_packet', files('test_dns_packet.c'), [dns_fixture]],
   ['dns_pairs', files('test_dns_pairs.c'), [dns, ldns]],
+  ['dns_private_names', files('test_dns_private_names.c'), [dns]],
   ['dns_record_validation', files('test_dns_record_validation.c'), [dns]],
   ['dns_records', files('test_dns_records.c'), [dns_node]],
   ['dns_server', files('test_dns_server.c'), [dns_fixture, io]],
