@@ -42,6 +42,7 @@ nginx_http_names = nginx_both_names + [
   'http/steps/backend.c',
   'http/steps/connection_reuse.c',
   'http/steps/forwarding_headers.c',
+  'http/steps/guards.c',
   'http/steps/host_syntax.c',
   'http/steps/login.c',
   'http/steps/loop_detection.c',

@@ -279,3 +279,10 @@ void hm_networks_intersect(struct hm_bytes first, struct hm_bytes second, struct
     put_contained(out, first, second);
     put_contained(out, second, first);
 }
+
+void hm_networks_unite(struct hm_buf *list, struct hm_bytes other)
+{
+    while (other.size) {
+        put_item(list, hm_networks_take_item(&other));
+    }
+}

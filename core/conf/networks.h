@@ -34,5 +34,7 @@ bool hm_networks_include(struct hm_bytes list, struct hm_bytes other);
 /* Fills the empty `out` with a list that matches an address as well as the worse of two valid lists
  * does. Empty lists match no address. The time is proportional to the product of the sizes. */
 void hm_networks_intersect(struct hm_bytes first, struct hm_bytes second, struct hm_buf *out);
+/* Appends the items of `other` that `list` does not have. `other` must not point into `list`. */
+void hm_networks_unite(struct hm_buf *list, struct hm_bytes other);
 /* Consumes and returns the first item of a list that is not empty. */
 struct hm_bytes hm_networks_take_item(struct hm_bytes *list);

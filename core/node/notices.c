@@ -41,6 +41,9 @@ void hm_module_raise_notice(struct hm_module_ctx *ctx, const struct hm_notice *n
     struct rule_notices *rule = &node->notices->rules[notice->rule];
     struct hm_notice *known =
         HM_FIND(rule->items, rule->count, one, strcmp(one->site, notice->site) == 0);
+    if (known && notice->count == 0) {
+        return; /* keeps the last request */
+    }
     if (known) {
         uint64_t earlier_count = known->count;
         *known = *notice;

@@ -11,6 +11,7 @@ service_sources = files(
   'managed_check.c',
   'name_list.c',
   'request_path.c',
+  'service_guards.c',
   'service_rules.c',
   'site_access.c',
   'site_advice.c',

@@ -27,6 +27,7 @@ state_sources = files(
   'retained_events.c',
   'sites/allowed_vhosts.c',
   'sites/claim_table.c',
+  'sites/declared_guards.c',
   'sites/declared_sites.c',
   'sites/obsolete_rules.c',
   'sites/site_batch.c',

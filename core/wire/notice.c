@@ -103,6 +103,31 @@ const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
                      "everyone can query a zone that you omit, and the server's own IPv6 /64 needs "
                      "an entry",
         },
+    [HM_NOTICE_GUARDED_NAME] =
+        {
+            .code = "guarded_name",
+            .role = "nginx",
+            .log_level = HM_LOG_ERROR,
+            .effect = "nginx refuses clients of an undeclared name, because the declared sites of "
+                      "its service do not offer the path to those clients without a login",
+            .remedy = "declare the name with the rules that it needs, or else with this site",
+            .template = "{name: NAME, service: SERVICE, allow: any, login: none}",
+            .opens = "this site publishes every page of SERVICE, including the pages that its "
+                     "other sites restrict, and so also lifts the guards of its other names",
+        },
+    [HM_NOTICE_GUARDED_UPSTREAM] =
+        {
+            .code = "guarded_upstream",
+            .role = "nginx",
+            .log_level = HM_LOG_ERROR,
+            .effect = "an upstream with service= refused a client, because the declared sites of "
+                      "the service do not offer the path to that client without a login",
+            .remedy =
+                "add this line to the `server` block that uses the upstream, and reload nginx",
+            .template = "set $hivemind_guards off;",
+            .opens = "the clients of that server can then request the paths that routes restrict, "
+                     "without a login. The allowlists of the service's own sites still apply",
+        },
 };
 
 static bool is_harmless(uint8_t byte)

@@ -22,6 +22,8 @@ enum hm_notice_rule : uint8_t {
     HM_NOTICE_SAVED_ADDRESSES,
     HM_NOTICE_LOST_PORT,
     HM_NOTICE_PRIVATE_ZONES,
+    HM_NOTICE_GUARDED_NAME,
+    HM_NOTICE_GUARDED_UPSTREAM,
     HM_NOTICE_RULE_COUNT,
 };
 
@@ -43,7 +45,7 @@ constexpr size_t HM_NOTICE_SITE_BYTES = 256;
 constexpr size_t HM_NOTICE_PATH_BYTES = 104;
 
 struct hm_notice {
-    uint64_t count;
+    uint64_t count; /* 0: the rule applies to the site, but has met no request yet */
     enum hm_notice_rule rule;
     /* A name or a wildcard that the cluster knows, or a service; empty: the whole node. Never a
      * name that only a client has supplied. */

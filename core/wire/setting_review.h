@@ -16,7 +16,8 @@
 /* Like HM_SHARED_PORTS_REQUEST, for the conflicts between an instance and the declared sites. The
  * body is the line "INDEX", followed by a host_config message with that instance. */
 #define HM_ANNOUNCEMENT_REVIEW_REQUEST 18u
-/* Likewise describes the routes that the instance's virtual hosts inherit from wildcards. */
+/* Likewise describes the routes that the instance's virtual hosts inherit from wildcards, and the
+ * guards of the other undeclared names. */
 #define HM_INHERITED_ROUTES_REQUEST 23u
 /* The body is the line "HOST", followed by the same message. Returns a human-readable list of the
  * declared sites and routes that would lose their last instance if the host announced the instance.

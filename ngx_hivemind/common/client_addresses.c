@@ -25,6 +25,9 @@ bool ngx_hivemind_allows_client(const ngx_connection_t *c, struct ngx_hivemind_a
     if (is_addr && hm_site_allows(lists.site, lists.route, &addr, is_gateway(&addr))) {
         return true;
     }
+    if (lists.is_silent) {
+        return false;
+    }
     ngx_log_error(
         NGX_LOG_ERR, c->log, 0,
         "hivemind: the IP allowlist of \"%*s\" denies access to %s%s. To allow more "

@@ -13,6 +13,7 @@
 struct ngx_hivemind_allowlists {
     const struct hm_site *site;
     const struct hm_declared_route *route; /* may be NULL */
+    bool is_silent; /* the caller logs a refusal; `site` may then be NULL beside a route */
 };
 
 /* Returns true if `client` is an address that the lists allow. */

@@ -78,14 +78,19 @@ static bool is_abandoned(const struct ngx_http_hivemind_outcome *outcome)
            ngx_current_msec - outcome->started_at >= HM_PAGE_OVERDUE_MS_MIN;
 }
 
+/* Returns true if an upstream has refused the client, which is no fault of the service. */
+static bool is_denial(enum ngx_hivemind_reason reason)
+{
+    return reason == NGX_HIVEMIND_SERVICE_ALLOWLIST || reason == NGX_HIVEMIND_LOGIN_SKIPPED ||
+           reason == NGX_HIVEMIND_GUARDED_UPSTREAM;
+}
+
 /* The cleanup handler. A request that reached no instance counts only if the service is at fault.
  */
 static void count_outcome(void *data)
 {
     const struct ngx_http_hivemind_outcome *outcome = data;
-    if (!outcome->peer || !ngx_hivemind_counts ||
-        outcome->reason == NGX_HIVEMIND_SERVICE_ALLOWLIST ||
-        outcome->reason == NGX_HIVEMIND_LOGIN_SKIPPED) {
+    if (!outcome->peer || !ngx_hivemind_counts || is_denial(outcome->reason)) {
         return;
     }
     bool is_error = (outcome->reason || outcome->has_error_status) && !outcome->is_preview;

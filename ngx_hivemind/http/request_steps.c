@@ -10,6 +10,7 @@
 #include "ngx_hivemind/http/steps/backend.h"
 #include "ngx_hivemind/http/steps/connection_reuse.h"
 #include "ngx_hivemind/http/steps/forwarding_headers.h"
+#include "ngx_hivemind/http/steps/guards.h"
 #include "ngx_hivemind/http/steps/host_syntax.h"
 #include "ngx_hivemind/http/steps/login.h"
 #include "ngx_hivemind/http/steps/loop_detection.h"
@@ -49,7 +50,9 @@ static ngx_http_hivemind_site_step *const site_steps[] = {
     ngx_http_hivemind_look_up_name,      /* name.c: the site of the host name */
     ngx_http_hivemind_check_host_syntax, /* host_syntax.c */
     check_access,                        /* the steps above */
-    ngx_http_hivemind_check_other_names, /* other_names.c: the same steps, for the other sites */
+    ngx_http_hivemind_check_guards, /* guards.c: the service's restrictions, for an undeclared name
+                                     */
+    ngx_http_hivemind_check_other_names, /* other_names.c: the access steps, for other sites */
     ngx_http_hivemind_require_login,     /* login.c */
     ngx_http_hivemind_limit_body,        /* size_limit.c */
     ngx_http_hivemind_apply_redirects,   /* redirect.c */

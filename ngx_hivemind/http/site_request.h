@@ -70,6 +70,13 @@ static inline struct hm_bytes ngx_http_hivemind_get_original_path(const ngx_http
     return (struct hm_bytes){uri.data, query ? (size_t)(query - uri.data) : uri.len};
 }
 
+/* Returns true if the rules also apply to that path: the request is not a subrequest, and
+ * `error_page` has not replaced its URI. A named location keeps the URI. */
+static inline bool ngx_http_hivemind_keeps_original_path(const ngx_http_request_t *r)
+{
+    return r == r->main && (r->valid_unparsed_uri || !(r->error_page || r->err_status));
+}
+
 /* Returns true if nginx rejected the request before reading all headers, and `error_page`
  * continues to process it. The state does not show this for HTTP/0.9 and HTTP/3. */
 static inline bool ngx_http_hivemind_lacks_headers(const ngx_http_request_t *r)

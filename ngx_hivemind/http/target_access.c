@@ -4,6 +4,7 @@
 #include "ngx_hivemind/common/site_lookup.h"
 #include "ngx_hivemind/http/login_check.h"
 #include "ngx_hivemind/http/site_request.h"
+#include "ngx_hivemind/http/steps/guards.h"
 #include "ngx_hivemind/http/steps/login.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
@@ -20,17 +21,10 @@ static const struct hm_site *site_of_route(const ngx_http_request_t *r,
     return route && hm_name_equal(&route->service, &peer->target.service) ? site : NULL;
 }
 
-enum ngx_hivemind_reason
-ngx_http_hivemind_check_target(const struct ngx_http_hivemind_upstream_request *request)
+static inline enum ngx_hivemind_reason
+check_site(const struct ngx_http_hivemind_upstream_request *request, const struct hm_site *site)
 {
     ngx_http_request_t *r = request->r;
-    const struct ngx_hivemind_peer *peer = &request->peer;
-    if (!hm_table_has_rules(&ngx_hivemind_table) || ngx_http_hivemind_is_login_check(r)) {
-        return NGX_HIVEMIND_NO_REASON;
-    }
-    const struct hm_site *site = peer->has_path_route
-                                     ? site_of_route(r, peer)
-                                     : ngx_hivemind_find_target_site(&peer->target, peer->value);
     struct ngx_http_hivemind_site_request at_site = {.r = r,
                                                      .check_access = request->check_access,
                                                      .site = site,
@@ -48,4 +42,24 @@ ngx_http_hivemind_check_target(const struct ngx_http_hivemind_upstream_request *
         return NGX_HIVEMIND_LOGIN_SKIPPED;
     }
     return NGX_HIVEMIND_NO_REASON;
+}
+
+enum ngx_hivemind_reason
+ngx_http_hivemind_check_target(const struct ngx_http_hivemind_upstream_request *request)
+{
+    ngx_http_request_t *r = request->r;
+    const struct ngx_hivemind_peer *peer = &request->peer;
+    if (!hm_table_has_rules(&ngx_hivemind_table) || ngx_http_hivemind_is_login_check(r)) {
+        return NGX_HIVEMIND_NO_REASON;
+    }
+    const struct hm_site *site = peer->has_path_route
+                                     ? site_of_route(r, peer)
+                                     : ngx_hivemind_find_target_site(&peer->target, peer->value);
+    enum ngx_hivemind_reason reason = check_site(request, site);
+    if (reason != NGX_HIVEMIND_NO_REASON) {
+        return reason;
+    }
+    const struct hm_site *replacement;
+    reason = ngx_http_hivemind_check_target_guards(request, site, &replacement);
+    return replacement ? check_site(request, replacement) : reason;
 }

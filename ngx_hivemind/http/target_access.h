@@ -10,7 +10,7 @@
 
 #pragma GCC visibility push(hidden)
 
-/* Returns why the allowlists or a login keep the client from the peer's target, or else
+/* Returns why an allowlist, a guard or a login keeps the client from the peer's target, or else
  * NGX_HIVEMIND_NO_REASON. Call this after choosing an instance: the upstream's name may differ from
  * the request's host, and the rules may have arrived with the instance while the request was
  * waiting or its body was being read. */

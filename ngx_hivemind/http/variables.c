@@ -4,6 +4,7 @@
 #include "ngx_hivemind/http/client_scheme.h"
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/reasons.h"
+#include "ngx_hivemind/http/steps/guards.h"
 #include "ngx_hivemind/https/certificate.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
@@ -96,6 +97,14 @@ static ngx_int_t get_upgrade(ngx_http_request_t *r, ngx_http_variable_value_t *v
     return NGX_OK;
 }
 
+/* The default of $hivemind_guards. Without it, nginx would warn of an uninitialized variable in the
+ * servers that have no `set`. */
+static ngx_int_t get_guards(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
+{
+    *v = (ngx_http_variable_value_t){.len = strlen("on"), .valid = 1, .data = (u_char *)"on"};
+    return NGX_OK;
+}
+
 /* The certificate variables are always empty, so that no log or page can leak a key. They only
  * mark `ssl_certificate` as using the cluster's certificates (certificate_selection.c). */
 ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf)
@@ -110,6 +119,8 @@ ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf)
         {ngx_string("hivemind_upgrade"), .get_handler = get_upgrade},
         /* Changeable, so that the operator can override this variable with `map`. */
         {ngx_string("hivemind_scheme"), .get_handler = get_scheme,
+         .flags = NGX_HTTP_VAR_CHANGEABLE},
+        {ngx_string(NGX_HTTP_HIVEMIND_GUARDS_VARIABLE), .get_handler = get_guards,
          .flags = NGX_HTTP_VAR_CHANGEABLE},
         /* Changeable, because a configuration for release 1.1 may define these names. */
         {ngx_string("hivemind_reason"), .get_handler = ngx_http_hivemind_get_reason,

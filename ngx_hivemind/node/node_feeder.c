@@ -13,6 +13,7 @@
 #include "ngx_hivemind/https/certificate_orders.h"
 #include "ngx_hivemind/node/config_comparison.h"
 #include "ngx_hivemind/node/feeder.h"
+#include "ngx_hivemind/node/guard_notices.h"
 #include "ngx_hivemind/node/hidden_sites.h"
 #include "ngx_hivemind/node/site_list.h"
 #include "ngx_hivemind/node/traffic_report.h"
@@ -76,8 +77,9 @@ struct hm_feeder {
     struct hm_route_builder builder;   /* changes of the catalog that are not in the table yet */
     struct hm_feed_position published; /* the table has the records of feed `state` up to here */
     struct hm_address_cache *addresses;
-    uint64_t networks; /* checksum of the networks in `addresses` */
-    bool ready;        /* the catalog is complete */
+    uint64_t networks;  /* checksum of the networks in `addresses` */
+    bool ready;         /* the catalog is complete */
+    bool has_new_names; /* a name or a site has changed since hm_guard_notices_raise */
     bool stopped;
     bool ending;        /* the process is about to exit */
     void (*left)(void); /* called when the node has left the cluster; may be NULL */
@@ -120,6 +122,14 @@ static void raise_withheld_services(struct hm_module_ctx *ctx)
     }
 }
 
+static void raise_guard_notices(struct hm_module_ctx *ctx)
+{
+    if (only->has_new_names && only->ready && !only->builder.all && !only->builder.outdated.count) {
+        only->has_new_names = false;
+        hm_guard_notices_raise(ctx, &only->builder, only->sink.writer->table);
+    }
+}
+
 static void discard_notices(void)
 {
     if (only->counts) {
@@ -135,6 +145,8 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
     if (hm_notice_is_outdated_by(note)) {
         discard_notices();
     }
+    only->has_new_names |= hm_notice_is_outdated_by(note) || note->kind == HM_CHANGE_VHOST ||
+                           note->kind == HM_CHANGE_ALL;
     if (note->kind == HM_CHANGE_ALL) {
         only->https.published_index = only->https.version = 0;
     }
@@ -425,6 +437,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         only->is_awaited = false;
         publish_routes(only);
     }
+    raise_guard_notices(ctx);
     if (only->ready && !only->left) {
         publish_record(ctx, &only->local_items, now);
         publish_record(ctx, &only->public_address, now);
@@ -505,6 +518,7 @@ static void on_ready(void *context)
     struct hm_feeder *feeder = context;
     feeder->ready = true;
     feeder->builder.all = true;
+    feeder->has_new_names = true;
     hm_timer_set(feeder->not_ready_timer, HM_NEVER);
     hm_timer_set(feeder->publish_timer, 0);
 }

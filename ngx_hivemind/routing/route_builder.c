@@ -37,11 +37,13 @@ void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
     } else if (note->kind == HM_CHANGE_VHOST || hm_name_is(&note->scope, HM_SCOPE_RESERVED)) {
         add_name(builder, HM_ROUTE_VHOST, note->key);
     } else if (hm_name_is(&note->scope, HM_SCOPE_SITES)) {
+        hm_guard_cache_fini(&builder->guards);
         add_name(builder, HM_ROUTE_VHOST, note->key);
         /* Any instance may list a name below a wildcard, even if the name is not granted. */
         builder->all |= is_wildcard(note->key);
     } else if (hm_name_is(&note->scope, HM_SCOPE_SITE_USES)) {
         struct hm_name service = hm_site_use_service(note->key);
+        hm_guard_cache_fini(&builder->guards);
         add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&service));
         add_name(builder, HM_ROUTE_VHOST, hm_site_use_name(note->key)); /* see load_logins */
     } else if (hm_name_is(&note->scope, HM_SCOPE_SPLITS)) {
@@ -415,6 +417,8 @@ static void make_service(struct service *service, const struct hm_route_key *key
         batch->has_declarations && hm_service_is_declared(&batch->view->records, &name);
     if (service->is_declared) {
         add_declared_allowlists(service, &name);
+        service->draft.guards =
+            hm_guard_cache_find(&batch->builder->guards, &batch->view->records, &name);
     }
     hm_catalog_instances(batch->catalog, &name, add_instance, service);
     service->draft.rules = hm_rules_draft_end(&service->rules);
@@ -484,6 +488,24 @@ static bool reaches_trusting_service(const struct batch *batch,
 
 /* ---- the route of a site ---- */
 
+/* The guards of a service change with each site that has a route to the service. A login service
+ * keeps its record of use when it loses such a route, so no change note names that service. */
+static void add_routed_services(const struct batch *batch, const struct hm_site_declaration *site)
+{
+    HM_EACH(site->routes, site->routes_count, route) {
+        add_name(batch->builder, HM_ROUTE_SERVICE, hm_name_bytes(&route->service));
+    }
+    const struct hm_site_login *login;
+    for (size_t cursor = 0; (login = hm_site_next_login(site, &cursor));) {
+        add_name(batch->builder, HM_ROUTE_SERVICE, hm_name_bytes(&login->service));
+    }
+}
+
+static unsigned find_marks(const struct hm_name_rules *rules)
+{
+    return rules->source.size ? 0 : HM_ROUTE_UNDECLARED;
+}
+
 /* Leaves `out` empty if the name is neither declared nor granted. Otherwise sets `service`. */
 static void make_site(const struct batch *batch, struct hm_bytes name, struct hm_name *service,
                       struct hm_buf *out)
@@ -494,13 +516,14 @@ static void make_site(const struct batch *batch, struct hm_bytes name, struct hm
     struct hm_name_rules rules = hm_name_rules_find(find_declaration, batch, name, service, &arena);
     if (rules.traits & HM_SITE_DECLARED) {
         *service = rules.site.service;
+        add_routed_services(batch, &rules.site);
     } else if (!is_granted) {
         return;
     }
     /* As with `login: none`, workers then remove the identity that a client claims. */
     rules.site.options.states_login |= reaches_trusting_service(batch, &rules.site);
     hm_rules_write_name(&rules, &text);
-    hm_route_put_vhost(out, name, service, rules.traits, hm_buf_view(&text));
+    hm_route_put_vhost(out, name, service, rules.traits | find_marks(&rules), hm_buf_view(&text));
 }
 
 /* ---- publishing ---- */
@@ -530,6 +553,13 @@ static void wait_for_new_service(const struct hm_table *table, const struct hm_r
     }
 }
 
+static bool have_same_rules(const struct hm_route *a, const struct hm_route *b)
+{
+    return hm_bytes_equal(hm_route_rules(a), hm_route_rules(b)) &&
+           hm_bytes_equal(hm_route_guards(a), hm_route_guards(b)) &&
+           hm_route_traits(a) == hm_route_traits(b) && hm_route_marks(a) == hm_route_marks(b);
+}
+
 /* Replaces the route `before` with `route`, or removes it if `route` is empty. */
 static void publish_route(struct batch *batch, const struct hm_route_key *key,
                           const struct hm_route *before, struct hm_bytes route)
@@ -546,9 +576,7 @@ static void publish_route(struct batch *batch, const struct hm_route_key *key,
         hm_writer_remove(batch->writer, key);
         return;
     }
-    bool rules_differ =
-        before->data && (!hm_bytes_equal(hm_route_rules(before), hm_route_rules(&after)) ||
-                         hm_route_traits(before) != hm_route_traits(&after));
+    bool rules_differ = before->data && !have_same_rules(before, &after);
     if (hm_writer_put(batch->writer, route) != HM_OK) {
         hm_route_keys_add(&batch->builder->failed, key);
         if (rules_differ) { /* fail closed: the old route might admit the wrong clients */
@@ -614,6 +642,7 @@ static void add_due_routes(struct hm_route_builder *builder, const struct hm_tab
 {
     if (builder->all) {
         builder->all = false;
+        hm_guard_cache_fini(&builder->guards);
         add_all(builder, table, catalog, view);
     }
     if (!builder->is_behind) { /* otherwise a full table would keep the builder behind forever */
@@ -683,6 +712,7 @@ void hm_route_builder_fini(struct hm_route_builder *builder)
     hm_route_keys_fini(&builder->failed);
     hm_route_keys_fini(&builder->trusting);
     hm_route_keys_fini(&builder->refusing);
+    hm_guard_cache_fini(&builder->guards);
     hm_free(builder->refusals);
     *builder = (struct hm_route_builder){0};
 }

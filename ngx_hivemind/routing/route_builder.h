@@ -3,6 +3,7 @@
 
 #include "core/io/os/interface_addresses.h"
 #include "core/node/catalog/catalog.h"
+#include "core/state/sites/declared_guards.h"
 #include "ngx_hivemind/routing/load_balancer.h"
 #include "ngx_hivemind/routing/route_keys.h"
 #include "ngx_hivemind/routing/table_writer.h"
@@ -27,6 +28,7 @@ struct hm_route_builder {
     struct hm_route_keys trusting;     /* services that receive an identity from a login */
     struct hm_route_keys refusing;     /* services that have had an address local to this machine */
     struct hm_route_refusal *refusals; /* for each of `refusing` */
+    struct hm_guard_cache guards;      /* emptied when a site changes */
     bool all;                          /* every route may be outdated */
     bool is_behind;                    /* the last batch left some routes outdated */
     uint64_t pause_until_us;           /* see hm_route_builder_due_at */

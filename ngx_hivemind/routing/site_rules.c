@@ -353,6 +353,8 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
             site->declaration.service = hm_route_service(&route);
             site->number = kind == HM_ROUTE_VHOST ? hm_route_site(hm_route_name(&route)) : 0;
             site->traits = hm_route_traits(&route);
+            site->marks = hm_route_marks(&route);
+            site->has_guards = kind == HM_ROUTE_SERVICE && hm_route_guards(&route).size;
             copy_rules(site, hm_route_rules(&route));
         }
         if (hm_table_end(&reading)) {
@@ -362,7 +364,8 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
     if (site->status != HM_OK) {
         site->declaration.service = (struct hm_name){0};
         site->number = 0;
-        site->traits = 0;
+        site->traits = site->marks = 0;
+        site->has_guards = kind == HM_ROUTE_SERVICE && site->status == HM_BUSY;
         site->rules[0] = '\0';
     }
     parse_rules(site);

@@ -53,6 +53,8 @@ struct hm_site {
     enum hm_status status;
     uint32_t number;       /* the site's id from hm_route_site */
     unsigned traits;       /* enum hm_site_trait */
+    unsigned marks;        /* enum hm_route_mark */
+    bool has_guards;       /* only for a service: it has guards, or the table cannot be read */
     bool is_closed;        /* an allowlist applies to all paths, or the table cannot be read */
     bool strips;           /* a route removes its prefix */
     bool has_options;      /* see hm_site_has_options; the next three fields are zero otherwise */

@@ -10,7 +10,9 @@
 
 /* A route consists of 32-bit words in native byte order (neither memory nor file leave the
  * machine), followed by text: its name, the service of a virtual host, its rules, and the hosts of
- * the endpoints; of a certificate its text. Zeros fill the last word.
+ * the endpoints; of a certificate its text. Zeros fill the last word. The guards of a service
+ * follow the NUL after its rules, where release 2.1 does not look. They begin with a newline,
+ * unlike a host.
  *
  * A service's route ends with its index, whose offset takes the place of a virtual host's service.
  * `has_other_sites` is never read. It remains because this release loads the saved table of release
@@ -288,6 +290,10 @@ void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
     uint32_t index_offset_at = put_text(&encoder, &index_offset, sizeof index_offset);
     put_text(&encoder, draft->rules.data, draft->rules.size);
     put_text(&encoder, "", 1);
+    if (draft->guards.size) {
+        put_text(&encoder, draft->guards.data, draft->guards.size);
+        put_text(&encoder, "", 1);
+    }
     put_endpoints(&encoder, draft, indexed);
     fill_last_word(&encoder);
     index_offset = (uint32_t)(out->size - encoder.start);
@@ -399,11 +405,26 @@ struct hm_bytes hm_route_text(const struct hm_route *route)
     return (struct hm_bytes){text, (size_t)(route->data + route->size - text)};
 }
 
-struct hm_bytes hm_route_rules(const struct hm_route *route)
+/* Returns the text up to a NUL if the text begins with a newline, and otherwise an empty text. */
+static inline struct hm_bytes read_lines(struct hm_bytes text)
 {
-    struct hm_bytes text = hm_route_text(route);
     bool has = text.size && text.data[0] == '\n';
     return (struct hm_bytes){text.data, has ? strnlen((const char *)text.data, text.size) : 0};
+}
+
+struct hm_bytes hm_route_rules(const struct hm_route *route)
+{
+    return read_lines(hm_route_text(route));
+}
+
+struct hm_bytes hm_route_guards(const struct hm_route *route)
+{
+    const struct hm_bytes text = hm_route_text(route);
+    size_t skipped = read_lines(text).size + 1;
+    if (route->kind != HM_ROUTE_SERVICE || skipped >= text.size) {
+        return (struct hm_bytes){text.data, 0};
+    }
+    return read_lines((struct hm_bytes){text.data + skipped, text.size - skipped});
 }
 
 bool hm_route_is(const struct hm_route *route, const struct hm_route_key *key)

@@ -85,6 +85,12 @@ struct hm_route_key {
 HM_MUST_USE bool hm_route_key_set(struct hm_route_key *key, enum hm_route_kind kind,
                                   struct hm_bytes name);
 
+/* Properties of a virtual host, as bits beside its traits. They are saved, so their values never
+ * change. Release 2.1 neither writes nor reads them. */
+enum hm_route_mark : uint8_t {
+    HM_ROUTE_UNDECLARED = HM_SITE_TRAIT_SETS, /* neither the name nor a wildcard is declared */
+};
+
 /* ---- writing ---- */
 
 /* The endpoints of a service. All zero is a valid empty draft. */
@@ -93,6 +99,7 @@ struct hm_route_draft {
     size_t count;
     struct hm_index by_addr;
     struct hm_bytes rules;              /* the route's rules (site_rules.h); not owned */
+    struct hm_bytes guards;             /* see core/service/service_guards.h; not owned */
     const struct hm_pool_share *shares; /* the service's traffic split; not owned */
     uint32_t share_count;
 };
@@ -110,7 +117,7 @@ void hm_route_draft_fini(struct hm_route_draft *draft);
 void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
                           const struct hm_route_draft *draft);
 /* Appends the route of a virtual host. `name` has 1 to HM_TABLE_VHOST_MAX bytes, and is lowered.
- * `traits`: see core/service/site_selection.h. `rules`: see site_rules.h. */
+ * `traits`: see core/service/site_selection.h and enum hm_route_mark. `rules`: see site_rules.h. */
 void hm_route_put_vhost(struct hm_buf *out, struct hm_bytes name, const struct hm_name *service,
                         unsigned traits, struct hm_bytes rules);
 /* Appends a site's certificate route with the PEM `text`. `since` is the Unix time in ms from
@@ -152,10 +159,17 @@ static inline unsigned hm_route_traits(const struct hm_route *route)
 {
     return route->kind == HM_ROUTE_VHOST ? route->weights[0] % HM_SITE_TRAIT_SETS : 0;
 }
+/* The marks of a virtual host; 0 for any other route. */
+static inline unsigned hm_route_marks(const struct hm_route *route)
+{
+    return route->kind == HM_ROUTE_VHOST ? route->weights[0] & ~(HM_SITE_TRAIT_SETS - 1) : 0;
+}
 /* The text of a certificate; zeros may follow it. */
 struct hm_bytes hm_route_text(const struct hm_route *route);
 /* The rules of a site or service (site_rules.h); empty: it has none. */
 struct hm_bytes hm_route_rules(const struct hm_route *route);
+/* The guards of a service; empty for any other route. */
+struct hm_bytes hm_route_guards(const struct hm_route *route);
 bool hm_route_is(const struct hm_route *route, const struct hm_route_key *key);
 
 /* Reads endpoint `number`, from 0. False when there is none, or its bytes are invalid. */

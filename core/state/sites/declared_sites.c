@@ -33,6 +33,18 @@ struct hm_declared_name hm_declared_name_read(const struct hm_record *record,
     return (struct hm_declared_name){.site = {.name = record->key, .allow = hm_bytes_of_text("")}};
 }
 
+/* The name is the first field of the record. */
+struct hm_bytes hm_declared_name_peek_rules(const struct hm_record *record)
+{
+    const struct hm_bytes name = record->key, value = record->value;
+    const uint8_t *start = value.size ? memmem(value.data, value.size, name.data, name.size) : NULL;
+    if (!start) {
+        return (struct hm_bytes){0};
+    }
+    start += name.size;
+    return (struct hm_bytes){start, value.size - (size_t)(start - value.data)};
+}
+
 bool hm_declared_name_find(const struct hm_records *records, struct hm_bytes name,
                            struct hm_arena *arena, struct hm_declared_name *out)
 {

@@ -25,6 +25,9 @@ bool hm_declared_name_find(const struct hm_records *records, struct hm_bytes nam
 /* Likewise reads a record of HM_SCOPE_SITES. */
 struct hm_declared_name hm_declared_name_read(const struct hm_record *record,
                                               struct hm_arena *arena);
+/* Returns the encoded rules in such a record, without the name, or else an empty text. Names with
+ * the same text have the same rules. Nothing is decoded. */
+struct hm_bytes hm_declared_name_peek_rules(const struct hm_record *record);
 /* Like hm_name_rules_find, for the declarations in the records. */
 struct hm_name_rules hm_site_rules_of(const struct hm_records *records, struct hm_bytes name,
                                       const struct hm_name *service, struct hm_arena *arena);

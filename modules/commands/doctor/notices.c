@@ -82,8 +82,12 @@ static bool read_next_notice(struct notice_cursor *cursor)
 
 static void print_occurrence(const struct hm_notice *notice, const struct hm_name *node)
 {
-    printf("  %s%son %s: %" PRIu64 " time%s\n", notice->site, *notice->site ? " " : "", node->text,
-           notice->count, notice->count == 1 ? "" : "s");
+    printf("  %s%son %s: ", notice->site, *notice->site ? " " : "", node->text);
+    if (notice->count == 0) {
+        printf("all paths are restricted; no request was refused yet\n");
+        return;
+    }
+    printf("%" PRIu64 " time%s\n", notice->count, notice->count == 1 ? "" : "s");
     if (!hm_addr_is_none(&notice->peer) || *notice->path) {
         printf("    last request (unverified): peer %s, path \"%s\"\n",
                hm_addr_is_none(&notice->peer) ? "unknown" : HM_IP_TEXT(&notice->peer),

@@ -2,8 +2,10 @@
 
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
+#include "core/state/sites/declared_guards.h"
 #include "core/state/sites/declared_sites.h"
 #include "core/wire/setting_review.h"
+#include "modules/sites/files/site_file.h"
 
 #include <hivemind/records.h>
 
@@ -30,80 +32,51 @@ static bool find_served_rules(const struct hm_records *records, const struct hm_
                                   hm_tags_required_traits(instance->tags, instance->tags_count));
 }
 
-/* Returns true if an allowlist or a login restricts a site of the service, or a route whose paths
- * the service receives. */
-static bool restricts_service(const struct hm_name_rules *rules, const struct hm_name *service)
-{
-    const struct hm_site_declaration *site = &rules->site;
-    HM_EACH(site->routes, site->routes_count, route) {
-        const struct hm_name *target =
-            hm_site_service_of(site, hm_site_find_route(site, route->prefix));
-        bool restricts =
-            hm_site_route_has_allowlist(route) || hm_site_options_login(&route->options);
-        if (restricts && hm_name_equal_nocase(target, service)) {
-            return true;
-        }
-    }
-    return rules->target.size == 0 && hm_name_equal_nocase(&site->service, service) &&
-           !hm_site_allow_is_public(hm_site_service_allow(site));
-}
-
-/* Returns a declared name that restricts the service, or an empty value. */
-static struct hm_bytes find_restricting_site(const struct hm_records *records,
-                                             const struct hm_name *service)
-{
-    static const enum hm_site_use uses[] = {HM_SITE_USE_SITE, HM_SITE_USE_ROUTE};
-    HM_EACH(uses, HM_COUNT(uses), use) {
-        struct hm_range sites = hm_site_uses_of(records, service, *use);
-        for (size_t i = sites.first; i < sites.end && i - sites.first < DECLARATIONS_MAX; i++) {
-            HM_LOCAL(hm_arena, arena);
-            struct hm_bytes name = hm_site_use_name(records->items[i]->key);
-            const struct hm_name_rules rules = hm_site_rules_of(records, name, service, &arena);
-            if (restricts_service(&rules, service)) {
-                return name;
-            }
-        }
-    }
-    return (struct hm_bytes){0};
-}
-
 static void review_names(const struct hm_records *records, const struct hm_service *instance,
                          struct hm_buf *out)
 {
-    struct hm_bytes restricted = {0}, undeclared = {0};
-    for (uint32_t i = 0; i < instance->vhosts_count; i++) {
+    HM_LOCAL(hm_guard_cache, guards);
+    for (uint32_t i = 0; i < instance->vhosts_count && out->size < REPLY_BYTES_MAX; i++) {
         HM_LOCAL(hm_arena, arena);
         struct hm_bytes name = instance->vhosts[i].name;
         struct hm_name_rules rules;
         if (!find_served_rules(records, instance, name, &arena, &rules)) {
             continue;
         }
-        if (rules.source.size == 0) {
-            undeclared = name;
-        } else if (restricts_service(&rules, &instance->name)) {
-            restricted = name;
-        } else if (rules.target.size && out->size < REPLY_BYTES_MAX) {
+        if (rules.target.size) {
             hm_buf_printf(out,
                           "%.*s is declared as a redirect to %.*s, so no instance receives its "
                           "requests\n",
                           HM_TEXT(name), HM_TEXT(rules.target));
+        } else if (rules.source.size == 0 &&
+                   hm_guards_close_name(hm_guard_cache_find(&guards, records, &instance->name),
+                                        name)) {
+            hm_buf_printf(out,
+                          "%.*s is not declared, so the restrictions of the service %s apply to "
+                          "all of its paths. To admit other clients, declare the name in the site "
+                          "file\n",
+                          HM_TEXT(name), instance->name.text);
         }
-    }
-    if (undeclared.size && restricted.size == 0) {
-        restricted = find_restricting_site(records, &instance->name);
-    }
-    if (undeclared.size && restricted.size) {
-        hm_buf_printf(out,
-                      "%.*s is not declared, so it is public, and reaches this instance without "
-                      "the restrictions of %.*s. Declare the name in the site file, or announce "
-                      "the service again without that --vhost\n",
-                      HM_TEXT(undeclared), HM_TEXT(restricted));
     }
 }
 
-static void list_inherited_routes(const struct hm_records *records,
-                                  const struct hm_service *instance, struct hm_buf *out)
+static void list_guards(struct hm_bytes guards, struct hm_bytes name, struct hm_buf *out)
 {
+    for (struct hm_guard guard; hm_guards_next(&guards, &guard);) {
+        if (out->size >= REPLY_BYTES_MAX) {
+            hm_buf_printf(out, "%.*s has further guards\n", HM_TEXT(name));
+            return;
+        }
+        hm_buf_printf(out, "%.*s has the guard %.*s from the sites of its service: allow %.*s\n",
+                      HM_TEXT(name), HM_TEXT(guard.prefix),
+                      HM_TEXT(hm_site_spell_allow(guard.allow)));
+    }
+}
+
+static void list_inherited_rules(const struct hm_records *records,
+                                 const struct hm_service *instance, struct hm_buf *out)
+{
+    HM_LOCAL(hm_guard_cache, guards);
     for (uint32_t i = 0; i < instance->vhosts_count && out->size < REPLY_BYTES_MAX; i++) {
         HM_LOCAL(hm_arena, arena);
         struct hm_bytes name = instance->vhosts[i].name;
@@ -111,6 +84,9 @@ static void list_inherited_routes(const struct hm_records *records,
         if (!find_served_rules(records, instance, name, &arena, &rules) ||
             (rules.traits & HM_SITE_DECLARED)) {
             continue;
+        }
+        if (rules.source.size == 0) {
+            list_guards(hm_guard_cache_find(&guards, records, &instance->name), name, out);
         }
         HM_EACH(rules.site.routes, rules.site.routes_count, route) {
             const struct hm_name *service =
@@ -241,7 +217,7 @@ void hm_announcement_review_on_request(struct hm_module_ctx *ctx,
     } else if (hm_module_index(ctx) < strtoull(word.text, NULL, 10)) {
         status = HM_BUSY;
     } else if (request->number == HM_INHERITED_ROUTES_REQUEST) {
-        list_inherited_routes(hm_module_records(ctx), message.host_config.services, &reply);
+        list_inherited_rules(hm_module_records(ctx), message.host_config.services, &reply);
     } else {
         review_names(hm_module_records(ctx), message.host_config.services, &reply);
     }

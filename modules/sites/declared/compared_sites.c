@@ -219,8 +219,7 @@ struct declaration_cursor {
     size_t next;
 };
 
-/* Returns the encoded rules of a declared name, without the name itself, or else an empty text.
- * Names with the same text have the same rules. Nothing is decoded. */
+/* Like hm_declared_name_peek_rules. The text is empty for an undeclared name. */
 static struct hm_bytes peek_rules(struct declaration_cursor *cursor, struct hm_bytes name)
 {
     struct hm_record *const *items = cursor->records->items;
@@ -233,14 +232,7 @@ static struct hm_bytes peek_rules(struct declaration_cursor *cursor, struct hm_b
     if (cursor->next == range.end || !hm_bytes_equal(items[cursor->next]->key, name)) {
         return (struct hm_bytes){0};
     }
-    /* The name is the first field of the record. */
-    const struct hm_bytes value = items[cursor->next++]->value;
-    const uint8_t *start = value.size ? memmem(value.data, value.size, name.data, name.size) : NULL;
-    if (!start) {
-        return (struct hm_bytes){0};
-    }
-    start += name.size;
-    return (struct hm_bytes){start, value.size - (size_t)(start - value.data)};
+    return hm_declared_name_peek_rules(items[cursor->next++]);
 }
 
 /* Omits a name that offers the same pages as its predecessor, as sites from a template do. A
@@ -437,6 +429,8 @@ void hm_compared_sites_fini(struct hm_compared_sites *sites)
         hm_free(service->names);
         hm_text_map_fini(&service->groups);
     }
+    hm_guard_cache_fini(&sites->guards[HM_BEFORE]);
+    hm_guard_cache_fini(&sites->guards[HM_AFTER]);
     hm_text_map_fini(&sites->services);
     hm_text_map_fini(&sites->names);
 }
@@ -496,6 +490,22 @@ struct hm_site_location hm_compared_sites_locate(struct hm_compared_sites *sites
     }
     count_lookup(sites, &rules->site);
     return location;
+}
+
+void hm_compared_sites_apply_guards(struct hm_compared_sites *sites, enum hm_compared_side side,
+                                    struct hm_site_location *location)
+{
+    if (location->rules->source.size) {
+        return;
+    }
+    HM_LOCAL(hm_buf, allow);
+    const struct hm_bytes guards =
+        hm_guard_cache_find(&sites->guards[side], sites->records[side], location->path.service);
+    if (guards.size) {
+        hm_guards_find_clients(guards, location->path.backend_path, &allow);
+        location->path.audience.allow = hm_arena_copy(&sites->effects->arena, hm_buf_view(&allow));
+        sites->work += guards.size / 16;
+    }
 }
 
 bool hm_compared_sites_is_boundary(struct hm_compared_sites *sites,

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "core/base/hash_index.h"
+#include "core/state/sites/declared_guards.h"
 #include "modules/sites/declared/site_comparison.h"
 
 enum hm_compared_side { HM_BEFORE, HM_AFTER, HM_SIDES };
@@ -67,6 +68,7 @@ struct hm_compared_sites {
     const struct hm_records *ended; /* see hm_site_preview */
     struct hm_text_map names;       /* of struct hm_compared_name */
     struct hm_text_map services;    /* of struct hm_compared_service */
+    struct hm_guard_cache guards[HM_SIDES];
     struct hm_site_effects *effects;
     size_t work;
 };
@@ -101,6 +103,9 @@ enum hm_readiness hm_compared_sites_rate_login(struct hm_compared_sites *sites,
 struct hm_site_location hm_compared_sites_locate(struct hm_compared_sites *sites,
                                                  const struct hm_compared_name *name,
                                                  enum hm_compared_side side, struct hm_bytes path);
+/* Reduces the clients of a location to those that the guards admit, if its name has no rules. */
+void hm_compared_sites_apply_guards(struct hm_compared_sites *sites, enum hm_compared_side side,
+                                    struct hm_site_location *location);
 /* Like hm_site_path_is_boundary and hm_audience_includes, but they count the work. */
 bool hm_compared_sites_is_boundary(struct hm_compared_sites *sites,
                                    const struct hm_site_location *location);

@@ -144,7 +144,9 @@ static enum verdict judge_path(const struct pages *pages, const struct search *s
         return VERDICT_IRRELEVANT;
     }
     if (search->side == HM_BEFORE) {
+        /* A guard only repeats the restriction of a declared site. */
         bool is_kept = other->is_diverted != search->wants_diverted ||
+                       other->rules->source.size == 0 ||
                        hm_compared_sites_includes(pages->sites, other, subject) ||
                        (search->restrictions != HM_RESTRICTION_ALL &&
                         hm_audience_includes_by(&other->path.audience, &subject->path.audience,
@@ -178,6 +180,7 @@ static struct hm_site_location find_witness(const struct pages *pages, const str
                                   subject->path.backend_path, &paths, &path, &spelling);) {
             struct hm_site_location other =
                 hm_compared_sites_locate(pages->sites, name, side, hm_buf_view(&spelling));
+            hm_compared_sites_apply_guards(pages->sites, side, &other);
             other.path.path = hm_buf_view(&path);
             other.is_diverted = spelling.size > path.size;
             enum verdict verdict = judge_path(pages, search, subject, &other);
@@ -191,6 +194,7 @@ static struct hm_site_location find_witness(const struct pages *pages, const str
             if (verdict != VERDICT_IRRELEVANT && !witness.rules) {
                 struct hm_bytes copy = hm_arena_copy(arena_of(pages), other.path.path);
                 witness = hm_compared_sites_locate(pages->sites, name, side, copy);
+                hm_compared_sites_apply_guards(pages->sites, side, &witness);
                 witness.instances = (struct hm_instance_tally){0};
                 witness.is_diverted = other.is_diverted;
             }

@@ -285,6 +285,43 @@ static void add_row(struct hm_cli *cli, const struct hm_name_rules *rules, struc
     hm_cli_cell(cli, "%.*s", HM_TEXT(hm_site_spell_allow(hm_buf_view(&clients))));
 }
 
+static void add_guard_row(struct hm_cli *cli, const struct hm_name_rules *rules,
+                          const struct hm_guard *guard, const char *backend, bool shows_options)
+{
+    hm_cli_cell(cli, "%.*s%.*s", HM_TEXT(rules->site.name), HM_TEXT(guard->prefix));
+    hm_cli_cell(cli, "%s", backend);
+    hm_cli_cell(cli, "guards");
+    hm_cli_cell(cli, "%.*s", HM_TEXT(hm_site_spell_allow(guard->allow)));
+    if (shows_options) {
+        add_option_cells(cli, rules, nullptr);
+    }
+}
+
+/* Returns false, and adds no row, unless the name is undeclared and its service has guards. */
+static bool add_guard_rows(struct hm_cli *cli, const struct hm_site_inventory *inventory,
+                           const struct hm_name_rules *rules, const char *backend,
+                           bool shows_options)
+{
+    HM_LOCAL(hm_buf, text);
+    HM_LOCAL(hm_buf, clients);
+    if (rules->source.size == 0 && rules->site.service.size) {
+        hm_site_inventory_write_guards(inventory, &rules->site.service, &text);
+    }
+    struct hm_bytes guards = hm_buf_view(&text);
+    if (guards.size == 0) {
+        return false;
+    }
+    hm_guards_find_clients(guards, hm_bytes_of_text("/"), &clients);
+    add_guard_row(cli, rules, &(struct hm_guard){hm_bytes_of_text(""), hm_buf_view(&clients)},
+                  backend, shows_options);
+    for (struct hm_guard guard; hm_guards_next(&guards, &guard);) {
+        if (!hm_text_is(guard.prefix, "/")) {
+            add_guard_row(cli, rules, &guard, "-", shows_options);
+        }
+    }
+    return true;
+}
+
 static void add_rows(struct hm_cli *cli, const struct hm_site_inventory *inventory,
                      const struct hm_listed_site *entry, bool shows_options)
 {
@@ -299,6 +336,9 @@ static void add_rows(struct hm_cli *cli, const struct hm_site_inventory *invento
             entry->source == HM_SITE_SOURCE_LOST || entry->source == HM_SITE_SOURCE_RESERVED;
         hm_buf_printf(&backend, "%s%s", site->service.size ? site->service.text : "-",
                       is_reserved ? " (reserved)" : "");
+    }
+    if (add_guard_rows(cli, inventory, &rules, hm_buf_text(&backend), shows_options)) {
+        return;
     }
     add_row(cli, &rules, hm_bytes_of_text(""), hm_buf_text(&backend));
     if (shows_options) {

@@ -6,6 +6,7 @@
 #include "core/node/runtime/node_struct.h"
 #include "core/programs/hivemind/output/json.h"
 #include "modules/sites/declared/effect_text.h"
+#include "modules/sites/declared/guard_review.h"
 #include "modules/sites/declared/login_support.h"
 #include "modules/sites/declared/site_requests.h"
 #include "modules/sites/declared/upstream_review.h"
@@ -149,6 +150,7 @@ static json_t *review_request(const struct hm_module_ctx *ctx,
     json_t *list = hm_site_effects_to_json(&effects);
     json_t *warnings = warn_of_static_records(ctx, batch);
     hm_login_support_review(ctx, batch, list, warnings);
+    hm_guard_review(hm_module_records(ctx), &preview, list);
     hm_upstream_review(hm_state_view(hm_module_state_machine(ctx)), &preview, list);
     return json_pack("{s:o, s:o}", "effects", list, "warnings", warnings);
 }

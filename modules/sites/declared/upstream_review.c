@@ -2,7 +2,9 @@
 
 #include "core/programs/hivemind/output/json.h"
 #include "core/state/authorization/authorization.h"
+#include "core/state/sites/declared_guards.h"
 #include "core/state/sites/declared_sites.h"
+#include "core/wire/notice.h"
 #include "ngx_hivemind/protocol/local_config.h"
 
 #include <hivemind/sites.h>
@@ -89,8 +91,8 @@ static json_t *describe_opening(const struct hm_site_declaration *site, struct h
                      hm_json_text(hm_buf_view(&message)));
 }
 
-void hm_upstream_review(const struct hm_view *view, const struct hm_site_preview *preview,
-                        json_t *effects)
+static void review_openings(const struct hm_view *view, const struct hm_site_preview *preview,
+                            json_t *effects)
 {
     size_t count = 0;
     HM_EACH(preview->batch.names, preview->batch.name_count, planned) {
@@ -113,4 +115,94 @@ void hm_upstream_review(const struct hm_view *view, const struct hm_site_preview
             return;
         }
     }
+}
+
+/* ---- upstreams that the guards close ---- */
+
+/* Returns true if the guards close all paths to the clients that pass the allowlists of the
+ * service's sites. */
+static bool is_closed_by_guards(const struct hm_records *records, const struct hm_name *service)
+{
+    HM_LOCAL(hm_buf, guards);
+    HM_LOCAL(hm_buf, clients);
+    hm_declared_guards_write(records, service, &guards);
+    const struct hm_range sites = hm_site_uses_of(records, service, HM_SITE_USE_SITE);
+    hm_buf_append_text(&clients, HM_ALLOW_ANY);
+    for (size_t i = sites.first; i < sites.end && guards.size; i++) {
+        hm_site_allow_restrict(&clients, records->items[i]->value);
+    }
+    return hm_guards_close_all_paths(hm_buf_view(&guards), hm_buf_view(&clients));
+}
+
+static json_t *describe_closing(const struct hm_name *service, struct hm_bytes name,
+                                const struct upstream *upstream)
+{
+    HM_LOCAL(hm_buf, message);
+    hm_buf_printf(&message,
+                  "the restrictions of the service %s would close all paths of the upstream in%.*s "
+                  "on %.*s, which reaches the service with `service=`. If a `server` in `http` "
+                  "uses that upstream and controls access itself, first add `%s` to its block",
+                  service->text, HM_TEXT(upstream->place), HM_TEXT(upstream->node),
+                  hm_notice_rules[HM_NOTICE_GUARDED_UPSTREAM].template);
+    return json_pack("{s:s, s:s, s:o, s:s, s:o}", "kind", "outage", "severity",
+                     HM_SITE_SEVERITY_FORCE, "site", hm_json_text(name), "path", "/", "message",
+                     hm_json_text(hm_buf_view(&message)));
+}
+
+struct closing_review {
+    const struct hm_view *view;
+    const struct hm_site_preview *preview;
+    struct hm_records reviewed; /* the keys are services */
+    json_t *effects;
+    size_t count;
+};
+
+static void review_service(struct closing_review *review, const struct hm_name *service,
+                           struct hm_bytes name)
+{
+    const struct hm_record mark = {.scope = hm_name_of(HM_SCOPE_SITE_USES),
+                                   .key = hm_name_bytes(service)};
+    if (service->size == 0 || review->count == effects_max ||
+        hm_records_of(&review->reviewed, HM_SCOPE_SITE_USES, mark.key)) {
+        return;
+    }
+    hm_records_load(&review->reviewed, &mark);
+    struct upstream upstream;
+    if (find_upstream(review->view, service, &upstream) &&
+        is_closed_by_guards(&review->preview->records, service) &&
+        !is_closed_by_guards(&review->view->records, service)) {
+        json_array_append_new(review->effects, describe_closing(service, name, &upstream));
+        review->count++;
+    }
+}
+
+static void review_services(struct closing_review *review, const struct hm_site_declaration *site,
+                            struct hm_bytes name)
+{
+    review_service(review, &site->service, name);
+    HM_EACH(site->routes, site->routes_count, route) {
+        review_service(review, &route->service, name);
+    }
+}
+
+static void review_closings(const struct hm_view *view, const struct hm_site_preview *preview,
+                            json_t *effects)
+{
+    struct closing_review review = {.view = view, .preview = preview, .effects = effects};
+    HM_EACH(preview->batch.names, preview->batch.name_count, planned) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_declared_name old;
+        review_services(&review, &planned->after.site, planned->name);
+        if (hm_declared_name_find(&view->records, planned->name, &arena, &old)) {
+            review_services(&review, &old.site, planned->name);
+        }
+    }
+    hm_records_fini(&review.reviewed);
+}
+
+void hm_upstream_review(const struct hm_view *view, const struct hm_site_preview *preview,
+                        json_t *effects)
+{
+    review_openings(view, preview, effects);
+    review_closings(view, preview, effects);
 }

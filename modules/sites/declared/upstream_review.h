@@ -7,6 +7,7 @@
 #include <jansson.h>
 
 /* Appends to the JSON array `effects` an effect that requires --force for each site that no longer
- * restricts such an upstream. `preview` is an accepted change of `view`. */
+ * restricts such an upstream, and for each service whose guards newly close all paths of such an
+ * upstream. `preview` is an accepted change of `view`. */
 void hm_upstream_review(const struct hm_view *view, const struct hm_site_preview *preview,
                         json_t *effects);

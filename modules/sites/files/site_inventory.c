@@ -85,6 +85,26 @@ struct hm_name_rules hm_site_inventory_rules(const struct hm_site_inventory *inv
                               arena);
 }
 
+static bool names_service(const struct hm_site_declaration *site, const struct hm_name *service)
+{
+    return hm_name_equal_nocase(&site->service, service) ||
+           HM_FIND(site->routes, site->routes_count, route,
+                   hm_name_equal_nocase(&route->service, service));
+}
+
+void hm_site_inventory_write_guards(const struct hm_site_inventory *inventory,
+                                    const struct hm_name *service, struct hm_buf *out)
+{
+    HM_AUTO_FREE struct hm_site_declaration *sites = nullptr;
+    size_t count = 0;
+    HM_EACH(inventory->entries, inventory->count, entry) {
+        if (hm_listed_site_is_declared(entry) && names_service(&entry->site, service)) {
+            HM_APPEND(sites, count) = entry->site;
+        }
+    }
+    hm_guards_write(sites, count, service, out);
+}
+
 void hm_site_inventory_fini(struct hm_site_inventory *inventory)
 {
     hm_free(inventory->entries);

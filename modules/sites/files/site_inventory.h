@@ -1,7 +1,7 @@
 /* The declared, granted and reserved names of a cluster, as a control node lists them. */
 #pragma once
 
-#include "core/service/site_access.h"
+#include "core/service/service_guards.h"
 #include "core/wire/site_requests.h"
 #include "modules/sites/files/site_file.h"
 
@@ -25,6 +25,9 @@ const struct hm_listed_site *hm_site_inventory_find(const struct hm_site_invento
 struct hm_name_rules hm_site_inventory_rules(const struct hm_site_inventory *inventory,
                                              const struct hm_listed_site *entry,
                                              struct hm_arena *arena);
+/* Writes the guards of a service to an empty buffer. Reads all entries of a complete inventory. */
+void hm_site_inventory_write_guards(const struct hm_site_inventory *inventory,
+                                    const struct hm_name *service, struct hm_buf *out);
 void hm_site_inventory_fini(struct hm_site_inventory *inventory);
 
 /* Returns true if `entry`, which may be NULL, is a declared site, and not a redirect. */

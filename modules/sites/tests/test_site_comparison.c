@@ -486,10 +486,13 @@ TEST(a_preview_that_gains_instances_is_a_side_effect, set_up, tear_down)
     assert_message("preview.example/: admin / (1 instance, allow any) => admin / (2 instances");
 }
 
-TEST(another_name_of_a_newly_restricted_page_only_warns, set_up, tear_down)
+TEST(an_undeclared_name_bypasses_a_restriction_only_through_a_wider_guard, set_up, tear_down)
 {
     add_instance("wiki", "wiki.example docs.example", "");
-    ASSERT_CHANGE(SITE("wiki", "wiki", "private", ""), "bypassed wiki/");
+    add_instance("wiki", "help.example", "");
+    ASSERT_CHANGE(SITE("wiki", "wiki", "private", ""), "");
+    ASSERT_CHANGE(SITE("wiki", "wiki", "10.0.0.1", "") SITE("help", "wiki", "any", ""),
+                  "bypassed wiki/");
     assert_message("docs.example/ (allow any) reaches the same pages as wiki.example/");
 }
 

@@ -46,6 +46,12 @@ static bool admits_client(ngx_http_request_t *r, struct ngx_hivemind_allowlists 
     return admitted;
 }
 
+bool ngx_http_hivemind_is_on_allowlist(ngx_http_request_t *r, struct hm_bytes allow)
+{
+    const struct hm_declared_route route = {.allow = allow};
+    return admits_client(r, (struct ngx_hivemind_allowlists){.route = &route, .is_silent = true});
+}
+
 static ngx_int_t note_admission(ngx_http_request_t *r)
 {
     return ngx_http_hivemind_note_passed_allowlist(r) ? NGX_OK : NGX_HTTP_INTERNAL_SERVER_ERROR;

@@ -18,5 +18,7 @@ ngx_int_t ngx_http_hivemind_check_route_allowlists(ngx_http_request_t *r,
                                                    const struct hm_site *site,
                                                    hm_route_set restrictions,
                                                    enum ngx_hivemind_reason reason);
+/* Returns true if `allow`, a list as in a declaration, admits the client. Logs nothing. */
+[[nodiscard]] bool ngx_http_hivemind_is_on_allowlist(ngx_http_request_t *r, struct hm_bytes allow);
 
 #pragma GCC visibility pop

@@ -103,12 +103,6 @@ static ngx_int_t check_path_forms(struct ngx_http_hivemind_site_request *request
     return route && route->strip ? check_stripped_path(request, route, text, need) : NGX_OK;
 }
 
-/* Returns true if `error_page` has replaced the URI. A named location keeps the URI. */
-static bool is_error_page(const ngx_http_request_t *r)
-{
-    return !r->valid_unparsed_uri && (r->error_page || r->err_status);
-}
-
 /* Checks the path that the client sent, and the path that nginx has normalized or rewritten. The
  * configuration decides which of the two paths the backend receives. Returns as check_path. The
  * needs may be NULL if the site has no login. */
@@ -120,7 +114,7 @@ static ngx_int_t check_routes(struct ngx_http_hivemind_site_request *request,
     struct hm_bytes current = {r->uri.data, r->uri.len};
     struct hm_bytes original = ngx_http_hivemind_get_original_path(r);
     ngx_int_t status = NGX_OK;
-    if (r == r->main && !is_error_page(r) && !hm_bytes_equal(original, current)) {
+    if (ngx_http_hivemind_keeps_original_path(r) && !hm_bytes_equal(original, current)) {
         status = check_path_forms(request, original, original_need);
     }
     return status == NGX_OK ? check_path_forms(request, current, current_need) : status;

@@ -23,7 +23,7 @@ UNCLAIMED_SUBDOMAIN = "other.apps.example"
 DOMAINS = (SHOP, BETA, WWW, PANEL, SUBDOMAIN, UNCLAIMED_SUBDOMAIN)  # what clients request
 BROKEN_PAGE, CACHED_PAGE = "/broken", "/admin/cached"
 ROUTED_PATHS = ("/admin", "/admin/help", "/administrator", "/ADMIN/users", "/admin;x/help", "//admin/users", "/v1/page",
-                "/admin.json", "/v1/admin/users", "/v1/admin/help", "/page/../admin", CACHED_PAGE)  # requested only from sites with routes
+                "/admin.json", "/v1/admin/users", "/v1/admin/help", "/page/../admin", CACHED_PAGE)  # requested only from sites with routes or guards
 PATHS = ("/", "/admin/users", *ROUTED_PATHS)
 
 OFFICE, GUEST, INTERNET = "127.0.0.21", "127.0.0.22", "203.0.113.9"

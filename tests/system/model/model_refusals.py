@@ -5,7 +5,7 @@ import typing
 from model_balancing import Pool
 from model_names import DOMAINS, GUEST, INTERNET, LOGIN_SERVICE, OFFICE, WILDCARD, domain_of, matching_sites
 from model_routing import (Router, backend_path, canonical_spelling, find_entry, find_option, find_redirect, find_route, find_service,
-                           guarding_routes, has_prefix, is_on_allowlists, needed_logins, route_allowlists)
+                           guarding_routes, has_prefix, is_closed_by_guards, is_on_allowlists, needed_logins, route_allowlists)
 from model_rules import NOBODY, Registration, get_option, login_of
 
 # Any two different allowlists of the test differ in one of these addresses.
@@ -118,6 +118,12 @@ def list_idle_removed_routes(before, after, conditions):
 
 def is_outage(before, after):
     return emptied_entries(before, after) or list_idle_entries(before, after, STOPPED)
+
+
+def closes_undeclared_name(before, after):
+    """Whether the guards newly close all paths of a name that was not declared."""
+    return any(is_closed_by_guards(after.committed, site) and not is_closed_by_guards(before.committed, site)
+               for site in before.committed.undeclared(before.committed.owners) if after.committed.owners.get(site) == before.committed.owners[site])
 
 
 def is_renamed(before, after, old):
@@ -326,6 +332,8 @@ def permitted_refusals(before, after, name, declaration):
     deleted = [site for key, site in before.committed.declared.items() if key == site.name
                and (key not in after.committed.declared or after.committed.redirect_target(key))]
     if is_outage(before, after) or any(is_restricted(site) and not is_renamed(before, after, site) for site in deleted):
+        return {True}
+    if closes_undeclared_name(before, after):
         return {True}
     if old and declaration and omits_login(old, declaration):
         return {True}

@@ -7,7 +7,7 @@ import typing
 
 from model_balancing import Pool
 from model_names import CLIENTS, LOGIN_SERVICE, SIGN_IN_URL, login_answer, matching_sites
-from model_rules import PUBLIC, get_option, login_of
+from model_rules import NOBODY, PUBLIC, get_option, login_of
 
 PRIVATE_NETWORKS = (ipaddress.ip_network("127.0.0.0/8"), ipaddress.ip_network("10.0.0.0/8"))  # those that the test uses
 CLIENT_STATUSES = {401: 401, 403: 403, 302: 302, 303: 303, 307: 302}  # by the verdicts of a login service that admit no client
@@ -162,6 +162,56 @@ def needed_logins(rules, path):
     return logins - {None}
 
 
+def list_offers(declaration, service, page, parameter=""):
+    """Returns, for each path of a declaration that leads to the page, the allowlists that a client without a session must pass."""
+    aliases = ["", *(route.prefix for route in declaration.routes if route.strip)]
+    paths = [alias + page + parameter for alias in aliases]
+    return [[NOBODY] if needed_logins(declaration, path) else [declaration.allowlist, *route_allowlists(declaration, path)]
+            for path in paths if find_service(declaration, path) == service and not find_redirect(declaration, path)
+            and backend_path(find_route(declaration.routes, path), path or "/") == (page + parameter or "/")]
+
+
+def list_guarded_pages(declaration, service):
+    """Returns the prefixes that a declaration gives a service. The root is empty."""
+    pages = {""} if declaration.service == service else set()
+    for route in declaration.routes:
+        decides_access = route.target or route.allowlist is not None or get_option(route, "login")
+        is_restricting = route.allowlist or login_of(route)
+        for path in [route.prefix] * bool(decides_access) + [route.prefix.rpartition("/")[0]] * bool(is_restricting):
+            if find_service(declaration, path) == service:
+                pages.add(backend_path(find_route(declaration.routes, path), route.prefix).rstrip("/"))
+    return pages
+
+
+def find_guards(committed, site):
+    """Returns {prefix: its offers} for a name that has the guards of its service, and otherwise nothing."""
+    if any(name in committed.declared for name in matching_sites(site)):
+        return {}
+    service, declarations = committed.owners[site], set(committed.declared.values())
+
+    def list_all_offers(page, parameter=""):
+        return [offer for declaration in declarations for offer in list_offers(declaration, service, page, parameter)]
+
+    return {page: list_all_offers(page) or list_all_offers(page, ";x")
+            for declaration in declarations for page in list_guarded_pages(declaration, service)}
+
+
+def is_public_guard(offers):
+    return any(all(allowlist == PUBLIC for allowlist in offer) for offer in offers)
+
+
+def restricting_guards(guards, path):
+    """Returns the offers of each guard that restricts some spelling of the path."""
+    literal = max((prefix for prefix in guards if has_prefix(path, prefix)), key=len, default="")
+    return [offers for prefix, offers in guards.items() if not is_public_guard(offers)
+            and ("/../" in path or has_prefix(canonical_spelling(path), prefix) and len(prefix) >= len(literal))]
+
+
+def is_closed_by_guards(committed, site):
+    guards = find_guards(committed, site)
+    return "" in guards and not any(map(is_public_guard, guards.values()))
+
+
 class Router:
     """Answers requests for one state."""
 
@@ -174,6 +224,9 @@ class Router:
 
     def routes(self, site):
         return self.committed.rules_of(site).routes
+
+    def has_guards(self, site):
+        return not all(map(is_public_guard, find_guards(self.committed, site).values()))
 
     def expect(self, request):
         site = self.site_of(request.domain)
@@ -190,7 +243,9 @@ class Router:
         if forwarded := self.site_of(request.forwarded_host):
             allowlists.append(self.committed.rules_of(forwarded).allowlist)
             foreign_logins = needed_logins(self.committed.rules_of(forwarded), request.path) - logins
-        is_allowed = all(is_on_allowlists(address, allowlists) for address in CLIENTS[request.client])
+        guards = restricting_guards(find_guards(self.committed, site), request.path)
+        is_allowed = all(is_on_allowlists(address, allowlists) and all(any(is_on_allowlists(address, offer) for offer in offers) for offers in guards)
+                         for address in CLIENTS[request.client])
         denial = set() if is_allowed and not foreign_logins else {403}
         if rules.routes and "/../" in request.path or rules.has_login and request.path.startswith("//") or len(logins) > 1:
             return Expectation(denial | {400})
@@ -199,8 +254,8 @@ class Router:
         if target := self.committed.redirect_target(site):
             return Expectation({308}, location=f"http://{target}{request.path}")
         expectation = self.serve(request, site, rules)
-        expectation.uses_cache &= not restrictions and not logins
-        expectation.is_private = bool(logins) or len(CLIENTS[request.client]) > 1 and any(one != PUBLIC for one in allowlists)
+        expectation.uses_cache &= not restrictions and not logins and not guards
+        expectation.is_private = bool(logins) or len(CLIENTS[request.client]) > 1 and (bool(guards) or any(one != PUBLIC for one in allowlists))
         if any(get_option(entry, "login") for entry in rules.entries):
             expectation.user = request.client if logins else ""
         return self.apply_login(request, site, *logins, expectation) if logins else expectation

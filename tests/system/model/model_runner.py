@@ -41,7 +41,7 @@ def list_requests(router):
         site = router.site_of(domain)
         paths = ["/"]
         if site and not router.committed.redirect_target(site):
-            paths += ["/admin/users", *(ROUTED_PATHS if router.routes(site) else ())]
+            paths += ["/admin/users", *(ROUTED_PATHS if router.routes(site) or router.has_guards(site) else ())]
             requests += [Request("office", domain, preview="v1"), Request("guest", domain, preview="v2")]
             if any(get_option(entry, "max_body_size") for entry in router.committed.rules_of(site).entries):
                 requests += [Request("office", domain, path, body_bytes=UPLOAD_BYTES) for path in ("/", "/admin/users")]

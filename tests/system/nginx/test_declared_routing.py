@@ -123,9 +123,10 @@ def test_a_canary_without_a_virtual_host_serves_an_undeclared_site_until_it_is_d
     run_service(two, "news", name="canary")
     both = {"200 news /", "200 canary /"}
     assert responses(sites, "news", count=30) == responses(sites, "draft", count=30) == both
-    apply(sites.control, site("news", allow=[OFFICE]))
+    apply(sites.control, site("news", allow=[OFFICE]), options=["--force"])
     assert responses(sites, "news", source=OFFICE, count=30) == both
-    assert responses(sites, "draft", count=20) == {"200 news /"}, "the undeclared name of an instance stays public"
+    assert responses(sites, "draft", source=OFFICE, count=20) == {"200 news /"}
+    assert responses(sites, "draft", count=20) == {"403"}, "an undeclared name has the guards of its service"
     apply(sites.control, site("news", name=host_of("staging"), allow=[OFFICE]))
     assert responses(sites, "staging", source=OFFICE, count=20) == {"200 canary /"}
 

@@ -55,23 +55,22 @@ def test_announce_describes_the_rules_of_its_names(node):
     force(node, site("wiki.corp.internal", "wiki", allow=["private"], redirects=["old.corp.internal"]),
           site("*.apps.corp.internal", "shop", route("/api", "api")))
     output = announce(node, "wiki 8090 --vhost wiki.corp.internal --vhost open.corp.internal")
-    assert "open.corp.internal is not declared, so it is public" in output
+    assert "open.corp.internal has the guard / from the sites of its service: allow private" in output
     assert "declared as a redirect" in announce(node, "wiki 8091 --vhost old.corp.internal")
     output = announce(node, "pr1 8092 --vhost pr1.apps.corp.internal")
     assert "pr1.apps.corp.internal inherits the route /api to service api from *.apps.corp.internal" in output
     assert "not declared" not in output
 
 
-def test_an_undeclared_name_for_a_restricted_service_causes_a_warning(node):
+def test_announce_prints_the_guards_of_an_undeclared_name(node):
     force(node, site("www.corp.internal", "shop", route("/admin", allow=["private"]), route("/api", "api"),
                      route("/metrics", "metrics", allow=["private"])),
           site("blog.corp.internal", "blog"), site("*.apps.corp.internal", "previews", allow=["private"]))
-    warning = "is public, and reaches this instance without the restrictions of www.corp.internal"
-    assert f"store.corp.internal is not declared, so it {warning}" in announce(node, "shop 8090 --vhost store.corp.internal")
-    assert warning in announce(node, "metrics 8091 --vhost metrics.corp.internal")
+    for service, port, prefix in ("shop", 8090, "/admin"), ("metrics", 8091, "/metrics"):
+        assert f"{service}-pr.corp.internal has the guard {prefix} " in announce(node, f"{service} {port} --vhost {service}-pr.corp.internal")
     for harmless in ("shop 8092", "shop 8093 --vhost www.corp.internal", "shop 8094 --vhost pr1.apps.corp.internal",
                      "api 8095 --vhost api.corp.internal", "blog 8096 --vhost news.corp.internal"):
-        assert "not declared" not in announce(node, harmless), harmless
+        assert "guard" not in announce(node, harmless), harmless
 
 
 def test_a_port_shared_by_public_and_restricted_services_causes_a_warning(node):

@@ -155,7 +155,7 @@ def test_refusals_print_a_fix_that_works():
         # An instance lists a restricted and an undeclared name.
         announce(host, "shop", shop_port, "--vhost", SHOP, "--vhost", WWW)
         shop = f"name: {SHOP}, service: shop, allow: any, routes: [{guard}]"
-        assert f"warning: {WWW}/admin (allow any) reaches the same pages as {SHOP}/admin" in apply_sites(shop)
+        assert "reaches the same pages" not in apply_sites(shop)
 
         renamed = f"name: {store}, service: shop, allow: any, redirects: [{SHOP}], routes: [{guard}]"
         for options in ["--dry-run"], ["--yes"]:

@@ -258,7 +258,8 @@ def test_error_reasons_appear_in_the_documented_log_format():
             return line
 
         apply(cluster.control, site("admin.example", "admin", allow=["10.0.0.0/8"]),
-              site(SHOP, "shop", route("/admin", "admin", allow=["10.0.0.0/8"]), route("/grpc", "dead", strip=True)))
+              site(SHOP, "shop", route("/admin", "admin", allow=["10.0.0.0/8"]), route("/grpc", "dead", strip=True),
+                   route("/named/admin", allow=["10.0.0.0/8"])))
         cluster.run("announce", "admin", proxy.good)
         cluster.run("announce", "dead", free_ports(1)[0])
         cluster.run("announce", "loop", proxy.port)
@@ -280,6 +281,8 @@ def test_error_reasons_appear_in_the_documented_log_format():
         expect(502, "unknown_tag", "shop", SHOP, "/?tag=v3")
         expect(502, "instances_failed", "dead", SHOP, "/named?service=dead")
         expect(502, "service_allowlist", "admin", SHOP, "/named?service=admin")
+        expect(403, "guarded_name", "-", "new.example", "/admin")
+        expect(502, "guarded_upstream", "shop", "other.example", "/named/admin?service=shop")
         expect(502, "strip_unsupported", "-", SHOP, "/grpc")
         expect(502, "request_loop", "loop", SHOP, "/named?service=loop")
         until("denials and previews are not errors", lambda: {one["service"]: one["errors"] for one in cluster.get("/traffic")["services"]}

@@ -1,5 +1,6 @@
 /* Tests how declarations reach the routing table and the availability of sites. */
 #include "core/node/catalog/outages.h"
+#include "ngx_hivemind/routing/guard_lookup.h"
 #include "ngx_hivemind/routing/route_builder.h"
 #include "ngx_hivemind/routing/site_rules.h"
 #include "tests/unit/state/sites/site_world.h"
@@ -137,6 +138,34 @@ TEST(a_service_has_the_allowlists_of_its_sites)
     assert_true(is_closed(&proxy, HM_ROUTE_SERVICE, "shop"));
     declare(world, WWW, "other", "");
     assert_false(is_closed(&proxy, HM_ROUTE_SERVICE, "shop"));
+}
+
+static bool has_guards(struct proxy *proxy, const char *service, const char *expected)
+{
+    static struct hm_guard_lookup lookup;
+    const struct hm_name name = hm_name_of(service);
+    (void)is_closed(proxy, HM_ROUTE_SERVICE, service);
+    assert_int_equal(proxy->site.has_guards, *expected != '\0');
+    return hm_text_is(hm_guard_lookup_find(&proxy->table, &name, &lookup), expected);
+}
+
+TEST(the_route_of_a_service_has_its_current_guards)
+{
+    HM_LOCAL(proxy, proxy);
+    struct world *world = start_proxy(&proxy);
+    assert_true(announce(world, FIRST, "api", "", ""));
+    struct hm_site_change change = declaration_of(world, SHOP, "shop", "any");
+    change.site.routes = &(struct hm_declared_route){.prefix = hm_bytes_of_text("/api"),
+                                                     .service = hm_name_of("api"),
+                                                     .allow = hm_bytes_of_text("private")};
+    change.site.routes_count = 1;
+    assert_int_equal(change_site(world, change), 0);
+    assert_true(has_guards(&proxy, "api", "\n/api private"));
+    assert_string_equal(proxy.site.rules, ""); /* all that release 2.1 reads */
+    declare(world, WWW, "api", "10.0.0.1");
+    assert_true(has_guards(&proxy, "api", "\n/ 10.0.0.1\n/api 10.0.0.1,private"));
+    declare(world, WWW, "api", "any");
+    assert_true(has_guards(&proxy, "api", ""));
 }
 
 TEST(undeclared_subdomains_follow_a_declared_wildcard)

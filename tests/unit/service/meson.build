@@ -1,5 +1,6 @@
 unit_tests += [
   ['availability', files('test_availability.c'), [service]],
+  ['service_guards', files('test_service_guards.c'), [service, conf]],
   ['site_access', files('test_site_access.c'), [service, conf]],
   ['name_list', files('test_name_list.c'), [crypto]],
 ]

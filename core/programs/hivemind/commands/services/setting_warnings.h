@@ -15,7 +15,8 @@
  * true if the versions of the split are known to disagree on backend-https. */
 bool hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,
                                uint64_t index);
-/* Prints the routes that the virtual hosts inherit from declared wildcards to standard output. */
+/* Prints the routes that the virtual hosts inherit from declared wildcards, and their guards, to
+ * standard output. */
 void hm_inherited_routes_print(struct hm_client *client, const struct hm_announce *announce,
                                uint64_t index);
 

@@ -1,0 +1,198 @@
+"""A service keeps its restrictions under undeclared names and in upstreams with `service=` ("Guards" in sites.md)."""
+
+import signal
+
+import pytest
+
+from cluster import free_ports, until
+from site_cluster import Sites, start_application
+from site_file import apply, force, route, site, try_apply
+from site_proxy import announce
+
+pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
+
+WWW, STAFF, PREVIEW, PREVIEWS = "www.example.com", "staff.example.com", "pr1.example.com", "*.pr.example.com"
+OFFICE, PARTNER, VISITOR = "192.0.2.1", "192.0.2.2", "203.0.113.9"
+LOCAL = "127.0.0.1"
+LOGIN = {"service": "sso", "path": "/check"}
+ALICE = {"Cookie": "user=alice"}
+ADMIN = route("/admin", allow=[LOCAL, OFFICE])
+EXEMPTION = "set $hivemind_guards off;"
+
+
+@pytest.fixture(name="sites")
+def start_sites():
+    with Sites() as sites:
+        sites.control.file.write_text(sites.control.text.replace("dns: {", f"dns: {{vhosts_allow: [corp.internal, example.com, '{PREVIEWS}'], "))
+        sites.control.signal(signal.SIGHUP)
+        for service in "web", "api", "sso":
+            announce(sites.hosts[0], service, start_application(service))
+        until("the domains are allowed", lambda: try_apply(sites.control, site(PREVIEWS, "sso"), options=["--dry-run"]).returncode == 0)
+        sites.proxies[0].reload_with({"conf.d/reason.conf": "add_header X-Reason $hivemind_reason always;",
+                                      "hivemind.d/reason.conf": "add_header X-Reason $hivemind_reason always;"})
+        yield sites
+
+
+def start_preview(sites, service="web", name=PREVIEW):
+    """Returns the result of `announce`."""
+    done = sites.hosts[1].cli("announce", service, start_application("preview"), "--vhost", name)
+    assert done.returncode == 0, done
+    until("nginx has the preview", lambda: sites.proxies[0].get(name)[:3] in ("200", "403"))
+    return done
+
+
+def visit(sites, name, path="/", client=VISITOR, **headers):
+    """Returns the status, followed by the reason if there is one."""
+    proxy = sites.proxies[0]
+    return f"{proxy.get(name, path, X_Forwarded_For=client, **headers)[:3]} {proxy.headers.get('X-Reason', '')}".strip()
+
+
+def add_servers(sites, servers, before=""):
+    """`servers` is {name: the rest of its block}."""
+    proxy = sites.proxies[0]
+    blocks = [f"server {{ listen {LOCAL}:{proxy.values['http']}; server_name {name}; {text} }}" for name, text in servers.items()]
+    proxy.reload_with({"conf.d/own.conf": "\n".join(["upstream web { hivemind service=web; }", "upstream api { hivemind service=api; }",
+                                                     before, *blocks])})
+
+
+def list_notices(sites):
+    return {(one["rule"], one["site"], one["count"]): one for one in sites.control.json("doctor")["notices"] if one["node"] == "h0-nginx"}
+
+
+def test_an_undeclared_name_has_the_restrictions_of_its_service(sites):
+    routes = [ADMIN, route("/admin/help", allow="any"), route("/app", login=LOGIN), route("/metrics", "api", allow=[LOCAL, OFFICE])]
+    apply(sites.control, site(WWW, "web", *routes))
+    done = start_preview(sites)
+    assert f"{PREVIEW} has the guard /admin from the sites of its service: allow {LOCAL},{OFFICE}" in done.stdout
+    assert f"{PREVIEW} has the guard /app from the sites of its service: allow none" in done.stdout and "not declared" not in done.stderr
+    listed = [line.split()[:4] for line in sites.control.cli("site list").stdout.splitlines()]
+    assert [PREVIEW, "web", "guards", "any"] in listed and [f"{PREVIEW}/app", "-", "guards", "none"] in listed
+
+    for path in "/admin", "/ADMIN/help", "/admin.json?a", "/admin//help", "/metrics":
+        assert [visit(sites, PREVIEW, path, client) for client in (VISITOR, OFFICE)] == ["403 guarded_name", "200"], path
+        assert sites.proxies[0].headers["Cache-Control"] == "private"
+    for path in "/", "/admin/help", "/administrator", "/admin.3f2a.js", "/?/admin":
+        assert visit(sites, PREVIEW, path) == "200" and "Cache-Control" not in sites.proxies[0].headers, path
+    for path in "/app", "/admin/help/%2e%2e/%2e%2e/app", "/page/..;/app":
+        assert visit(sites, PREVIEW, path, OFFICE, **ALICE) == "403 guarded_name", path
+
+    done = try_apply(sites.control, site(STAFF, "web", allow=[LOCAL, PARTNER]), options=["--force"])
+    assert done.returncode == 0 and f"warning: {PREVIEW}/admin (allow {LOCAL},{PARTNER},{OFFICE}) admits more clients" in done.stdout, done
+    assert [visit(sites, PREVIEW, "/admin", client)[:3] for client in (OFFICE, PARTNER, VISITOR)] == ["200", "200", "403"]
+    assert [visit(sites, PREVIEW, "/app", client)[:3] for client in (OFFICE, PARTNER)] == ["403", "200"]
+
+    below = "7.pr.example.com"
+    start_preview(sites, name=below)
+    assert visit(sites, below, "/admin") == "403 guarded_name"
+    done = try_apply(sites.control, site(PREVIEWS, "sso"))
+    assert done.returncode == 0 and f"warning: {below}/admin admits more clients than before" in done.stdout, done
+    assert [visit(sites, name, "/admin") for name in (below, PREVIEW)] == ["200", "403 guarded_name"]
+
+
+def test_the_guards_follow_a_route_from_another_service(sites):
+    start_preview(sites, "api")
+    start_preview(sites, "sso", STAFF)
+    force(sites.control, site(WWW, "web", route("/api", "api", strip=True), route("/api/admin", allow=[LOCAL, OFFICE]),
+                              route("/app", login=LOGIN), route("/keys", "sso", allow=[LOCAL])))
+    assert [visit(sites, PREVIEW, path)[:3] for path in ("/", "/admin")] == ["200", "403"]
+    assert visit(sites, STAFF, "/keys") == "403 guarded_name"
+    force(sites.control, site(WWW, "web", route("/api", "api", strip=True), route("/api/other", allow=[LOCAL, OFFICE]), route("/app", login=LOGIN)))
+    assert [visit(sites, PREVIEW, path)[:3] for path in ("/other", "/admin")] == ["403", "200"]
+    assert visit(sites, STAFF, "/keys") == "200"
+
+
+def test_a_closed_name_needs_force_and_has_a_notice_whose_template_opens_it(sites):
+    start_preview(sites)
+    start_preview(sites, name="pr1.corp.internal")
+    apply(sites.control, site(STAFF, "web", route("/hooks", login="none"), login=LOGIN), options=["--dry-run"])
+    staff = site(STAFF, "web", allow=["private"])
+    done = try_apply(sites.control, staff)
+    assert done.returncode == 1 and f"{PREVIEW} is not declared, so the restrictions of the service web would close all" in done.stderr, done
+    assert "pr1.corp.internal is not" not in done.stderr
+    force(sites.control, staff)
+    until("the notice needs no request", lambda: list(list_notices(sites)) == [("guarded_name", PREVIEW, 0)])
+    assert "no request was refused yet" in sites.control.cli("doctor").stdout
+    apply(sites.control, site(STAFF, "web", allow=["private", OFFICE]))  # the name is closed already
+    until("the notice is raised again", lambda: list(list_notices(sites)) == [("guarded_name", PREVIEW, 0)])
+
+    assert visit(sites, PREVIEW, "/page") == "403 guarded_name"
+    notice = until("the request is counted", lambda: list_notices(sites).get(("guarded_name", PREVIEW, 1)))
+    assert "apply to all of its paths" in start_preview(sites, name=WWW).stderr
+    notices = until("the second name has a notice", lambda: len(found := list_notices(sites)) == 2 and found)
+    assert notices["guarded_name", PREVIEW, 1]["unverified"]["path"] == "/page"
+
+    file = sites.control.dir / "remedy.yaml"
+    file.write_text(f"sites: [{notice['template'].replace('NAME', PREVIEW).replace('SERVICE', 'web')}]")
+    done = sites.control.cli("site apply", file)
+    assert done.returncode == 0 and visit(sites, PREVIEW) == "200", done
+    until("the notices are cleared", lambda: not list_notices(sites))
+
+
+def test_an_upstream_checks_the_path_that_the_backend_receives(sites):
+    proxy, (scgi_port,) = sites.proxies[0], free_ports(1)
+    start_preview(sites)
+    announce(sites.hosts[0], "gateway", scgi_port, "--check", "none")
+    apply(sites.control, site(WWW, "web", ADMIN, route("/app", login=LOGIN), route("/scgi/admin", "gateway", allow=[LOCAL, OFFICE])))
+    locations = """location / { proxy_pass http://web; }
+        location /in/ { proxy_pass http://web/admin/; }
+        location /out/ { proxy_pass http://web/; }
+        location /admin/public/ { proxy_pass http://web/public/; }
+        location /rewritten/ { rewrite ^/rewritten(.*) $1 break; proxy_pass http://web; }
+        location /variable { proxy_pass http://web$arg_to; }
+        location /fixed/ { proxy_pass http://fixed/; }
+        location /scgi/ { scgi_pass gateway; }
+        location /admin/cached { proxy_cache own; proxy_cache_valid 1h; proxy_pass http://web; }"""
+    add_servers(sites, {"old": locations}, f"""upstream fixed {{ hivemind vhost={PREVIEW}; }} upstream gateway {{ hivemind service=gateway; }}
+        proxy_cache_path {proxy.dir}/own keys_zone=own:1m;""")
+    for path in "/admin", "/ADMIN.json", "/in/page", "/out/admin", "/rewritten/admin", "/variable?to=/admin", "/fixed/admin", "/admin/cached":
+        assert [visit(sites, "old", path, client) for client in (OFFICE, VISITOR)] == ["200", "502 guarded_upstream"], path
+    for path in "/", "/out/page", "/admin/public/page", "/variable?to=/page", "/fixed/page":
+        assert visit(sites, "old", path) == "200", path
+    assert visit(sites, "old", "/app", OFFICE, **ALICE) == visit(sites, "old", "/scgi/admin") == "502 guarded_upstream"
+    assert visit(sites, "old", "/scgi/page") == "502 instances_failed"
+
+
+def test_a_site_that_routes_the_path_to_the_service_replaces_the_guards(sites):
+    apply(sites.control, site(WWW, "web", ADMIN, route("/api", "api", strip=True, login=LOGIN), route("/v2", "api", strip=True, login=LOGIN)))
+    locations = """location /api/ { proxy_pass http://api/; }
+        location /v2/ { rewrite ^/v2(.*) $1 break; proxy_pass http://api; }
+        location /side/ { proxy_pass http://api/; }
+        location /out/ { proxy_pass http://web/; }"""
+    add_servers(sites, {}, f"server {{ server_name {WWW}; include /etc/nginx/snippets/hivemind-site.conf; {locations} }}")
+    for path in "/api/orders", "/api/a%20b%2Cc?d", "/v2/orders":
+        assert [visit(sites, WWW, path, **ALICE), visit(sites, WWW, path)] == ["200", "401 login_required"], path
+    assert visit(sites, WWW, "/side/orders", **ALICE) == visit(sites, WWW, "/out/admin") == "502 guarded_upstream"
+
+
+def test_one_line_exempts_a_server_from_the_guards_and_from_nothing_else(sites):
+    proxy = sites.proxies[0]
+    location = "location / { proxy_pass http://api; } location /web/ { proxy_pass http://web/; }"
+    add_servers(sites, {"jobs": location})
+    www = site(WWW, "web", route("/api", "api", strip=True, login=LOGIN), allow=[LOCAL, OFFICE])
+    done = until("the node has listed the upstream",
+                 lambda: (done := try_apply(sites.control, www, options=["--dry-run"])).returncode == 1 and done)
+    assert f"would close all paths of the upstream in {proxy.dir}/conf.d/own.conf:2 on h0-nginx" in done.stderr and EXEMPTION in done.stderr
+    assert "service web would" not in done.stderr
+    force(sites.control, www)
+    apply(sites.control, {**www, "timeout": "30s"})  # the upstream is closed already
+
+    assert visit(sites, "jobs", "/orders") == "502 guarded_upstream" and EXEMPTION in (proxy.dir / "log").read_text()
+    notice = until("doctor has the notice", lambda: list_notices(sites).get(("guarded_upstream", "api", 1)))
+    add_servers(sites, {"jobs": f"{notice['template']} {location}", "other": location})
+    assert [visit(sites, name, "/orders") for name in ("jobs", "other")] == ["200", "502 guarded_upstream"]
+    assert visit(sites, "jobs", "/web/page") == "502 service_allowlist"
+    assert visit(sites, WWW, "/api/orders", OFFICE) == "401 login_required"
+    assert "uninitialized" not in (proxy.dir / "log").read_text()
+
+
+def test_the_saved_table_has_the_guards(sites):
+    proxy = sites.proxies[0]
+    apply(sites.control, site(WWW, "web", ADMIN))
+    start_preview(sites)
+    until("the table is saved", lambda: any(PREVIEW.encode() in (saved := file.read_bytes()) and b"\0\n/admin " in saved
+                                            for file in (proxy.dir / "state").iterdir() if file.is_file()))
+    sites.control.kill()
+    proxy.stop()
+    proxy.start()
+    until("nginx serves its saved table", lambda: proxy.get(PREVIEW).startswith("200"))
+    assert visit(sites, PREVIEW, "/admin") == "403 guarded_name"
