@@ -50,6 +50,7 @@ nginx_http_names = nginx_both_names + [
   'http/steps/other_names.c',
   'http/steps/path.c',
   'http/steps/prefix.c',
+  'http/steps/private_name.c',
   'http/steps/redirect.c',
   'http/steps/redirect_target.c',
   'http/steps/response_headers.c',

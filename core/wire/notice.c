@@ -5,6 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 
+/* For the rules that a declaration of the name replaces. */
+#define DECLARATION_REMEDY   "declare the name with the rules that it needs, or else with this site"
+#define DECLARATION_TEMPLATE "{name: NAME, service: SERVICE, allow: any, login: none}"
+#define DECLARATION_OPENS                                                                  \
+    "this site publishes every page of SERVICE, including the pages that its other sites " \
+    "restrict, and so also lifts the guards of its other names"
+
 /* docs/reference/notices.md lists the rules. */
 const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
     [HM_NOTICE_DATASET_ROWS] =
@@ -110,10 +117,9 @@ const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
             .log_level = HM_LOG_ERROR,
             .effect = "nginx refuses clients of an undeclared name, because the declared sites of "
                       "its service do not offer the path to those clients without a login",
-            .remedy = "declare the name with the rules that it needs, or else with this site",
-            .template = "{name: NAME, service: SERVICE, allow: any, login: none}",
-            .opens = "this site publishes every page of SERVICE, including the pages that its "
-                     "other sites restrict, and so also lifts the guards of its other names",
+            .remedy = DECLARATION_REMEDY,
+            .template = DECLARATION_TEMPLATE,
+            .opens = DECLARATION_OPENS,
         },
     [HM_NOTICE_GUARDED_UPSTREAM] =
         {
@@ -127,6 +133,17 @@ const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
             .template = "set $hivemind_guards off;",
             .opens = "the clients of that server can then request the paths that routes restrict, "
                      "without a login. The allowlists of the service's own sites still apply",
+        },
+    [HM_NOTICE_PRIVATE_NAME] =
+        {
+            .code = "private_name",
+            .role = "nginx",
+            .log_level = HM_LOG_ERROR,
+            .effect = "nginx refused a public peer, because the name is in a private domain and is "
+                      "not declared",
+            .remedy = DECLARATION_REMEDY,
+            .template = DECLARATION_TEMPLATE,
+            .opens = DECLARATION_OPENS,
         },
 };
 

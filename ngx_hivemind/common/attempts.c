@@ -29,6 +29,7 @@ bool ngx_hivemind_set_target(const struct ngx_hivemind_upstream *upstream, ngx_s
         target->service = site->declaration.service;
         target->site = site->number;
         target->traits = site->traits;
+        target->marks = site->marks;
         return site->status == HM_OK;
     }
     return hm_name_set(&target->service, (char *)value.data, value.len);

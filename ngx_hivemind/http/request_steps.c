@@ -18,6 +18,7 @@
 #include "ngx_hivemind/http/steps/other_names.h"
 #include "ngx_hivemind/http/steps/path.h"
 #include "ngx_hivemind/http/steps/prefix.h"
+#include "ngx_hivemind/http/steps/private_name.h"
 #include "ngx_hivemind/http/steps/redirect.h"
 #include "ngx_hivemind/http/steps/redirect_target.h"
 #include "ngx_hivemind/http/steps/response_headers.h"
@@ -45,17 +46,17 @@ static ngx_http_hivemind_site_step *const access_steps[] = {
 
 /* 1. The rules of the site. nginx repeats these steps after an internal redirect, and after the
  * check of a login. A main request with a valid Host header and without a body skips them while no
- * site has a rule. */
+ * site has a rule, unless a public peer requests a private name. */
 static ngx_http_hivemind_site_step *const site_steps[] = {
-    ngx_http_hivemind_look_up_name,      /* name.c: the site of the host name */
-    ngx_http_hivemind_check_host_syntax, /* host_syntax.c */
-    check_access,                        /* the steps above */
-    ngx_http_hivemind_check_guards, /* guards.c: the service's restrictions, for an undeclared name
-                                     */
-    ngx_http_hivemind_check_other_names, /* other_names.c: the access steps, for other sites */
-    ngx_http_hivemind_require_login,     /* login.c */
-    ngx_http_hivemind_limit_body,        /* size_limit.c */
-    ngx_http_hivemind_apply_redirects,   /* redirect.c */
+    ngx_http_hivemind_look_up_name,       /* name.c: the site of the host name */
+    ngx_http_hivemind_check_host_syntax,  /* host_syntax.c */
+    ngx_http_hivemind_check_private_name, /* private_name.c: no public peer in home.arpa */
+    check_access,                         /* the steps above */
+    ngx_http_hivemind_check_other_names,  /* other_names.c: the same steps, for other sites */
+    ngx_http_hivemind_check_guards,       /* guards.c: for an undeclared name */
+    ngx_http_hivemind_require_login,      /* login.c */
+    ngx_http_hivemind_limit_body,         /* size_limit.c */
+    ngx_http_hivemind_apply_redirects,    /* redirect.c */
 };
 
 /* 2. The way to a backend, after nginx has built the request for an upstream with `hivemind`. A
@@ -111,7 +112,8 @@ static ngx_int_t check_access(struct ngx_http_hivemind_site_request *request)
 ngx_int_t ngx_http_hivemind_run_site_steps(ngx_http_request_t *r)
 {
     if (hm_table_has_rules(&ngx_hivemind_table) || r != r->main || ngx_http_hivemind_has_body(r) ||
-        ngx_http_hivemind_has_user_in_host(r)) {
+        ngx_http_hivemind_has_user_in_host(r) ||
+        ngx_http_hivemind_is_public_peer_of_private_name(r)) {
         return apply_site_rules(r);
     }
     ngx_http_hivemind_skip_site_headers(r);

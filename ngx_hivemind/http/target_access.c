@@ -6,6 +6,7 @@
 #include "ngx_hivemind/http/site_request.h"
 #include "ngx_hivemind/http/steps/guards.h"
 #include "ngx_hivemind/http/steps/login.h"
+#include "ngx_hivemind/http/steps/private_name.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
 /* Returns the site if it still routes the request to the peer's target, and otherwise NULL. */
@@ -49,6 +50,10 @@ ngx_http_hivemind_check_target(const struct ngx_http_hivemind_upstream_request *
 {
     ngx_http_request_t *r = request->r;
     const struct ngx_hivemind_peer *peer = &request->peer;
+    if (peer->target.marks & HM_ROUTE_PRIVATE &&
+        !ngx_http_hivemind_admits_to_private_target(request)) {
+        return NGX_HIVEMIND_PRIVATE_TARGET;
+    }
     if (!hm_table_has_rules(&ngx_hivemind_table) || ngx_http_hivemind_is_login_check(r)) {
         return NGX_HIVEMIND_NO_REASON;
     }

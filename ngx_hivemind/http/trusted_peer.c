@@ -49,6 +49,11 @@ static bool is_neighbor(ngx_connection_t *c, const struct hm_addr *peer)
     return hm_networks_is_neighbor(peer, &local);
 }
 
+static bool is_trusted_address(ngx_http_request_t *r, const struct hm_addr *addr, ngx_str_t text)
+{
+    return hm_networks_is_private(addr) || is_neighbor(r->connection, addr) || is_listed(r, text);
+}
+
 /* Sets `addr` to the parsed `text`, or to no address. */
 static bool is_trusted(ngx_http_request_t *r, ngx_str_t text, struct hm_addr *addr)
 {
@@ -56,16 +61,25 @@ static bool is_trusted(ngx_http_request_t *r, ngx_str_t text, struct hm_addr *ad
         *addr = (struct hm_addr){};
         return false;
     }
-    return hm_networks_is_private(addr) || is_neighbor(r->connection, addr) || is_listed(r, text);
+    return is_trusted_address(r, addr, text);
 }
 
-bool ngx_http_hivemind_has_trusted_peer(ngx_http_request_t *r, struct hm_addr *untrusted)
+/* `untrusted` has the address of the connection. Not inline, so that a private peer does not pay
+ * for the stack frame. */
+[[gnu::noinline]] static bool are_hops_trusted(ngx_http_request_t *r, struct hm_addr *untrusted)
 {
     const ngx_connection_t *c = r->connection;
-    if (c->sockaddr->sa_family != AF_UNIX && !is_trusted(r, c->addr_text, untrusted) &&
+    if (c->sockaddr->sa_family != AF_UNIX && !is_trusted_address(r, untrusted, c->addr_text) &&
         !is_replaced(r)) {
         return false;
     }
     /* A load balancer with the PROXY protocol passes on whatever headers its client sends. */
     return !c->proxy_protocol || is_trusted(r, c->proxy_protocol->src_addr, untrusted);
+}
+
+bool ngx_http_hivemind_has_trusted_peer(ngx_http_request_t *r, struct hm_addr *untrusted)
+{
+    *untrusted = hm_socket_addr(r->connection->sockaddr); /* much faster than parsing the text */
+    return (!r->connection->proxy_protocol && hm_networks_is_private(untrusted)) ||
+           are_hops_trusted(r, untrusted);
 }

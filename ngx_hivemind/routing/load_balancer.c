@@ -656,13 +656,13 @@ static enum hm_status find_domain(const struct hm_table *table, enum hm_route_ki
         if (!hm_table_end(&reading)) {
             continue;
         }
-        if (!is_found) {
-            return HM_NOT_FOUND;
+        if (is_found) {
+            target->service = service;
+            target->site = site;
+            target->traits = hm_route_traits(&route);
+            target->marks = hm_route_marks(&route);
         }
-        target->service = service;
-        target->site = site;
-        target->traits = hm_route_traits(&route);
-        return HM_OK;
+        return is_found ? HM_OK : HM_NOT_FOUND;
     }
     return HM_BUSY;
 }

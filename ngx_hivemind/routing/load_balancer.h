@@ -82,6 +82,7 @@ struct hm_balance_target {
     struct hm_name service;
     uint32_t site;      /* only endpoints that serve this virtual host (hm_route_site); 0: all */
     unsigned traits;    /* of that virtual host */
+    unsigned marks;     /* likewise; see enum hm_route_mark */
     uint32_t max_fails; /* failures after which an endpoint is marked down; 0: never */
     hm_ms fail_timeout; /* how long an endpoint stays marked down before one request retries it */
     hm_ms wait_ms;      /* how long requests wait after the last endpoint is lost */
@@ -94,8 +95,9 @@ struct hm_balance_target {
     struct hm_router router;
 };
 
-/* Like hm_balance_find_vhost, but sets the service, the site and the traits of `target`. After an
- * error the target is unchanged, so an abandoned site does not fall back to other endpoints. */
+/* Like hm_balance_find_vhost, but sets the service, the site, the traits and the marks of `target`.
+ * After an error the target is unchanged, so an abandoned site does not fall back to other
+ * endpoints. */
 HM_MUST_USE enum hm_status hm_balance_find_site(const struct hm_table *table, struct hm_bytes name,
                                                 struct hm_balance_target *target);
 

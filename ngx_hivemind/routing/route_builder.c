@@ -1,5 +1,6 @@
 #include "ngx_hivemind/routing/route_builder.h"
 
+#include "core/conf/networks.h"
 #include "core/node/catalog/module_hosts.h"
 #include "core/service/managed_check.h"
 #include "core/state/sites/declared_sites.h"
@@ -501,9 +502,17 @@ static void add_routed_services(const struct batch *batch, const struct hm_site_
     }
 }
 
-static unsigned find_marks(const struct hm_name_rules *rules)
+static unsigned find_marks(const struct batch *batch, const struct hm_name_rules *rules)
 {
-    return rules->source.size ? 0 : HM_ROUTE_UNDECLARED;
+    if (rules->source.size) {
+        return 0;
+    }
+    /* A machine with a public address has no private network that the name could be meant for. */
+    if (hm_networks_is_private(&batch->builder->own) &&
+        hm_networks_is_private_name(rules->site.name)) {
+        return HM_ROUTE_UNDECLARED | HM_ROUTE_PRIVATE;
+    }
+    return HM_ROUTE_UNDECLARED;
 }
 
 /* Leaves `out` empty if the name is neither declared nor granted. Otherwise sets `service`. */
@@ -523,7 +532,8 @@ static void make_site(const struct batch *batch, struct hm_bytes name, struct hm
     /* As with `login: none`, workers then remove the identity that a client claims. */
     rules.site.options.states_login |= reaches_trusting_service(batch, &rules.site);
     hm_rules_write_name(&rules, &text);
-    hm_route_put_vhost(out, name, service, rules.traits | find_marks(&rules), hm_buf_view(&text));
+    hm_route_put_vhost(out, name, service, rules.traits | find_marks(batch, &rules),
+                       hm_buf_view(&text));
 }
 
 /* ---- publishing ---- */

@@ -168,6 +168,11 @@ bool hm_table_has_rules(const struct hm_table *table)
            __atomic_load_n(&header_of(table)->routes_with_rules, __ATOMIC_ACQUIRE) != 0;
 }
 
+bool hm_table_has_private_names(const struct hm_table *table)
+{
+    return table->map && __atomic_load_n(&header_of(table)->private_names, __ATOMIC_ACQUIRE) != 0;
+}
+
 uint64_t hm_table_generation(const struct hm_table *table)
 {
     return table->map ? __atomic_load_n(&header_of(table)->generation, __ATOMIC_ACQUIRE) : 0;

@@ -69,3 +69,5 @@ struct hm_table_details hm_table_details(const struct hm_table *table);
 /* Return only the fields that every request needs several times. */
 uint64_t hm_table_generation(const struct hm_table *table);
 bool hm_table_has_rules(const struct hm_table *table);
+/* Returns false if no route has HM_ROUTE_PRIVATE. */
+bool hm_table_has_private_names(const struct hm_table *table);

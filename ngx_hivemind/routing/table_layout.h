@@ -19,6 +19,7 @@ struct hm_table_header {
     /* Number of routes with rules; raised before such a route appears, and lowered after it is
      * removed. */
     uint64_t routes_with_rules;
+    uint64_t private_names; /* likewise for the routes with HM_ROUTE_PRIVATE */
 };
 
 /* A slot of the index: the upper half of the key's hash, and the offset of the route. */

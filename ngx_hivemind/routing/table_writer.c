@@ -110,6 +110,31 @@ static void free_block(struct hm_writer *writer, uint64_t unit_offset, uint64_t 
     add_free_block(&writer->freed[class_of(bytes)], unit_offset);
 }
 
+/* ---- the counts in the header ---- */
+
+struct route_counts {
+    uint64_t ruled;
+    uint64_t private_names;
+};
+
+static struct route_counts count_route(const struct hm_route *route)
+{
+    return (struct route_counts){hm_route_rules(route).size > 0,
+                                 (hm_route_marks(route) & HM_ROUTE_PRIVATE) != 0};
+}
+
+static void raise_counts(struct hm_writer *writer, struct route_counts counts)
+{
+    struct hm_table_header *header = header_of(writer->table);
+    (void)__atomic_fetch_add(&header->routes_with_rules, counts.ruled, __ATOMIC_RELEASE);
+    (void)__atomic_fetch_add(&header->private_names, counts.private_names, __ATOMIC_RELEASE);
+}
+
+static void lower_counts(struct hm_writer *writer, struct route_counts counts)
+{
+    raise_counts(writer, (struct route_counts){-counts.ruled, -counts.private_names});
+}
+
 /* ---- memory state after the previous writer ---- */
 
 struct extent {
@@ -141,7 +166,8 @@ static void find_memory(struct hm_writer *writer)
     const uint64_t *slots = hm_table_slots(writer->table, &count);
     HM_ASSERT(slots);
     HM_AUTO_FREE struct extent *used = hm_alloc(count + 1, sizeof *used);
-    size_t used_count = 1, ruled = 0;
+    size_t used_count = 1;
+    struct route_counts total = {};
     used[0].unit_offset = (uint64_t)((const uint8_t *)slots - writer->table->map) / UNIT;
     used[0].units = 1ull << class_of(count * sizeof *slots);
     for (uint64_t i = 0; i < count; i++) {
@@ -152,14 +178,16 @@ static void find_memory(struct hm_writer *writer)
         if (slots[i] != SLOT_FREE && slots[i] != SLOT_GONE &&
             hm_table_route(writer->table, slots[i], &route)) {
             writer->routes++;
-            if (hm_route_rules(&route).size > 0) {
-                ruled++;
-            }
+            const struct route_counts counts = count_route(&route);
+            total.ruled += counts.ruled;
+            total.private_names += counts.private_names;
             used[used_count].unit_offset = slots[i] & UINT32_MAX;
             used[used_count++].units = 1ull << class_of(route.size);
         }
     }
-    __atomic_store_n(&header_of(writer->table)->routes_with_rules, ruled, __ATOMIC_RELEASE);
+    struct hm_table_header *header = header_of(writer->table);
+    __atomic_store_n(&header->routes_with_rules, total.ruled, __ATOMIC_RELEASE);
+    __atomic_store_n(&header->private_names, total.private_names, __ATOMIC_RELEASE);
     HM_SORT(used, used_count, compare_extents);
     uint64_t at = HEADER_BYTES / UNIT;
     for (size_t i = 0; i < used_count; i++) {
@@ -214,12 +242,6 @@ static void set_slot(struct hm_writer *writer, uint64_t *at, uint64_t slot)
     struct hm_table_header *header = header_of(writer->table);
     __atomic_store_n(at, slot, __ATOMIC_RELEASE);
     __atomic_store_n(&header->generation, header->generation + 1, __ATOMIC_RELEASE);
-}
-
-static void count_ruled(struct hm_writer *writer, int more)
-{
-    (void)__atomic_fetch_add(&header_of(writer->table)->routes_with_rules, (uint64_t)more,
-                             __ATOMIC_RELEASE);
 }
 
 static uint64_t *free_slot(uint64_t *slots, uint64_t count, uint64_t hash)
@@ -316,11 +338,12 @@ enum hm_status hm_writer_put(struct hm_writer *writer, struct hm_bytes bytes)
     if (at && hm_bytes_equal((struct hm_bytes){old.data, old.size}, bytes)) {
         return HM_OK;
     }
-    bool had_rules = at && hm_route_rules(&old).size, has_rules = hm_route_rules(&route).size;
-    count_ruled(writer, has_rules);
+    const struct route_counts counts = count_route(&route);
+    raise_counts(writer, counts);
     if (at) {
+        const struct route_counts old_counts = count_route(&old);
         enum hm_status status = replace_route(writer, at, &old, key.hash, bytes);
-        count_ruled(writer, status == HM_OK ? -had_rules : -has_rules);
+        lower_counts(writer, status == HM_OK ? old_counts : counts);
         if (status != HM_OK) {
             return status;
         }
@@ -328,7 +351,7 @@ enum hm_status hm_writer_put(struct hm_writer *writer, struct hm_bytes bytes)
         uint64_t *slot = new_slot(writer, key.hash),
                  unit_offset = slot ? write_route(writer, bytes) : 0;
         if (unit_offset == 0) {
-            count_ruled(writer, -has_rules);
+            lower_counts(writer, counts);
             return HM_FULL;
         }
         set_slot(writer, slot, slot_of(key.hash, unit_offset));
@@ -347,7 +370,7 @@ void hm_writer_remove(struct hm_writer *writer, const struct hm_route_key *key)
         HM_ASSERT(writer->routes > 0);
         free_block(writer, *at & UINT32_MAX, old.size);
         set_slot(writer, at, SLOT_GONE);
-        count_ruled(writer, -(hm_route_rules(&old).size > 0));
+        lower_counts(writer, count_route(&old));
         writer->routes--;
         hm_route_keys_add(&writer->changes, key);
     }

@@ -249,9 +249,9 @@ def test_error_reasons_appear_in_the_documented_log_format():
         proxy = cluster.add_proxy("n1", re.search(r"```nginx\n(log_format.*?)```", manual, re.S)[1])
         log, seen = proxy.dir / "hivemind.log", set()
 
-        def expect(status, reason, service, host, path="/", headers=None):
+        def expect(status, reason, service, host, path="/", headers=None, client=None):
             start = log.stat().st_size
-            assert proxy.get(host, path, headers)[0] == status, reason
+            assert (proxy.get_for(client, host) if client else proxy.get(host, path, headers)[0]) == status, reason
             line = until("the request is logged", lambda: log.read_text()[start:]).splitlines()[0]
             assert re.search(rf" {status} service={service} backend=.* reason={reason}$", line), line
             seen.add(reason)
@@ -275,6 +275,8 @@ def test_error_reasons_appear_in_the_documented_log_format():
         expect(403, "site_allowlist", "-", "admin.example")
         expect(403, "route_allowlist", "-", SHOP, "/admin")
         expect(403, "route_suffix", "-", SHOP, "/admin.json")
+        cluster.run("announce", "photos", proxy.good, "--vhost", "photos.home.arpa")
+        expect(403, "private_name", "-", "photos.home.arpa", client="203.0.113.9")
         expect(404, "unknown_site", "-", "other.example")
         expect(200, "no_instance", "absent", SHOP, "/absent")
         expect(502, "split_excludes", "shop", "new.example")

@@ -27,6 +27,7 @@ http {
     upstream absent { hivemind service=absent; }
     server {
         listen 127.0.0.1:%(http)d;
+        listen 127.0.0.2:%(http)d proxy_protocol;
         location / { if ($hivemind_vhost = "") { return 404; } proxy_pass http://sites; }
         location /named { proxy_pass http://named; }
         location /by-name { proxy_pass http://by_name; }
@@ -102,6 +103,13 @@ class TrafficProxy:
 
     def get(self, host, path="/", headers=None):
         return send_request(self.port, path, {"Host": host, **(headers or {})})
+
+    def get_for(self, client, host):
+        """Sends a request as a load balancer with the PROXY protocol does. Returns the status."""
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.2", self.port, DEADLINE_S)) as connection:
+            connection.send(f"PROXY TCP4 {client} 127.0.0.2 1 80\r\n".encode())
+            connection.request("GET", "/", headers={"Host": host})
+            return connection.getresponse().status
 
 
 class TrafficCluster(contextlib.ExitStack):

@@ -191,6 +191,37 @@ TEST(undeclared_subdomains_follow_a_declared_wildcard)
     assert_false(is_closed(&proxy, HM_ROUTE_VHOST, WWW));
 }
 
+static bool is_private(struct proxy *proxy, const char *name)
+{
+    (void)is_closed(proxy, HM_ROUTE_VHOST, name);
+    bool is_marked = proxy->site.marks & HM_ROUTE_PRIVATE;
+    assert_int_equal(hm_table_has_private_names(&proxy->table), is_marked);
+    assert_false(hm_table_has_rules(&proxy->table));
+    return is_marked;
+}
+
+TEST(a_private_name_is_marked_while_it_is_undeclared_and_the_node_is_private)
+{
+    static const char name[] = "photos.home.arpa";
+    HM_LOCAL(proxy, proxy);
+    struct world *world = start_proxy(&proxy);
+    struct hm_change allowed = {hm_name_of(HM_SCOPE_VHOSTS_ALLOW), hm_bytes_of_text("z a"), true,
+                                hm_bytes_of_text("home.arpa")};
+    assert_int_equal(apply(world, &HM_MSG(request_write, .changes = &allowed, .changes_count = 1)),
+                     0);
+    assert_true(announce(world, FIRST, "photos", name, ""));
+    proxy.builder.own = (struct hm_addr){.family = 4, .ip = {192, 0, 2, 80}};
+    assert_false(is_private(&proxy, name));
+    proxy.builder.own = (struct hm_addr){.family = 4, .ip = {192, 168, 1, 2}};
+    proxy.builder.all = true;
+    assert_true(is_private(&proxy, name));
+    hm_writer_close(&proxy.writer); /* as in a reload */
+    assert_int_equal(hm_writer_open(&proxy.writer, &proxy.table), HM_OK);
+    assert_true(is_private(&proxy, name));
+    declare(world, name, "photos", "any");
+    assert_false(is_private(&proxy, name));
+}
+
 TEST(an_invalid_record_denies_all_clients)
 {
     HM_LOCAL(proxy, proxy);
