@@ -200,8 +200,8 @@ static void put_endpoint(const struct encoder *encoder, size_t number,
     words[ENDPOINT_BOOT] = endpoint->boot;
     words[ENDPOINT_HOST] = host;
     words[ENDPOINT_HOST_SIZE] = endpoint->host.size;
-    *words_at(encoder, ROUTE_WEIGHTS + endpoint->state) += endpoint->weight;
-    ++*words_at(encoder, ROUTE_COUNTS + endpoint->state);
+    *words_at(encoder, ROUTE_WEIGHTS + (size_t)endpoint->state) += endpoint->weight;
+    ++*words_at(encoder, ROUTE_COUNTS + (size_t)endpoint->state);
 }
 
 static int compare_addrs(const struct hm_addr *a, const struct hm_addr *b)
