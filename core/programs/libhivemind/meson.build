@@ -7,6 +7,8 @@ below_embed = [io_lib, names_lib, log_lib, effects_lib, crypto_lib, service_lib,
 export_map = meson.current_source_dir() / 'export.map'
 libhivemind = shared_library('hivemind', link_whole: embed_lib, link_with: below_embed,
   dependencies: [sodium, uv, dependency('threads')], version: meson.project_version(),
+  # Raised only if a linked program would stop working. The Debian package has the same number.
+  soversion: '2',
   # Packed relocations need libc 2.36, which dpkg-shlibdeps does not write into the package.
   link_args: ['-Wl,--version-script=' + export_map,
     meson.get_compiler('c').get_supported_link_arguments('-Wl,-z,nopack-relative-relocs')],
