@@ -30,10 +30,10 @@ class LoginService(http.server.BaseHTTPRequestHandler):
     """Sends the answer that the request's cookie selects from `answers`: bytes, or a function that writes to the connection."""
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
-    answers, ports, closed_ports = {}, [], set()
+    answers, connections, closed_connections = {}, [], set()
 
     def do_GET(self):
-        self.ports.append(self.client_address[1])
+        self.connections.append(self.connection)  # not its port, which a later connection can get too
         answer = self.answers[self.headers["Cookie"]]
         if callable(answer):
             answer(self)
@@ -41,7 +41,7 @@ class LoginService(http.server.BaseHTTPRequestHandler):
             self.wfile.write(answer)
 
     def finish(self):
-        self.closed_ports.add(self.client_address[1])
+        self.closed_connections.add(self.connection)
         super().finish()
 
 
@@ -104,23 +104,23 @@ def test_the_body_of_an_answer_costs_no_connection_and_reaches_no_client():
     with Sites() as sites:
         proxy = start_wiki(sites, complete | broken | {"nagle": refuse_in_two_writes})
         for cookie in complete:
-            LoginService.ports.clear()
+            LoginService.connections.clear()
             for _ in range(10):
                 with proxy.send(f"GET / HTTP/1.0\r\nHost: {WIKI}\r\nCookie: {cookie}\r\n\r\n", source="127.0.0.1") as connection:
                     response = connection.makefile().read()
                 assert response.split()[1] == {"refused": "401", "missing": "502"}.get(cookie, "200") and "secret" not in response, response
-            assert len(set(LoginService.ports)) <= 3, cookie  # on a loaded machine, a body can be late
+            assert len(set(LoginService.connections)) <= 3, cookie  # on a loaded machine, a body can be late
         until("three checks avoid the 40 ms of a delayed acknowledgment", lambda: all(time_refusal(proxy, "nagle") < 0.039 for _ in range(3)))
 
-        LoginService.ports.clear()
+        LoginService.connections.clear()
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             pages = {(version, cookie): pool.submit(fetch_twice, proxy, version, cookie) for version in ("--http1.1", "--http2") for cookie in broken}
         assert {key: page.result() for key, page in pages.items()} == dict.fromkeys(pages, "wiki / 200 1;wiki / 200 0;")
-        assert len(set(LoginService.ports)) == len(LoginService.ports), "nginx has reused a connection with an unread body"
+        assert len(set(LoginService.connections)) == len(LoginService.connections), "nginx has reused a connection with an unread body"
 
         with proxy.send(f"GET / HTTP/1.1\r\nHost: {WIKI}\r\nCookie: slow\r\n\r\n", source="127.0.0.1"):
-            until("the client leaves during the body", lambda: len(LoginService.ports) > 2 * len(pages))
-        until("nginx has closed the connections", lambda: set(LoginService.ports) <= LoginService.closed_ports)
+            until("the client leaves during the body", lambda: len(LoginService.connections) > 2 * len(pages))
+        until("nginx has closed the connections", lambda: set(LoginService.connections) <= LoginService.closed_connections)
         assert proxy.get(WIKI, Cookie="stalled") == "200 wiki /"  # outlasts the timer of the abandoned request
         assert "[alert]" not in (proxy.dir / "log").read_text()
 
@@ -149,9 +149,9 @@ def test_exactly_the_answers_that_give_502_count_as_errors():
             errors += expected == "502"
             assert count_checks(proxy) == [number + 1, errors], cases[number]
 
-        LoginService.ports.clear()
+        LoginService.connections.clear()
         with proxy.send(f"GET / HTTP/1.1\r\nHost: {WIKI}\r\nCookie: silent\r\n\r\n", source="127.0.0.1"):
-            until("the login service has the check", lambda: LoginService.ports)
-        until("nginx has ended the check", lambda: LoginService.ports[0] in LoginService.closed_ports)
+            until("the login service has the check", lambda: LoginService.connections)
+        until("nginx has ended the check", lambda: LoginService.connections[0] in LoginService.closed_connections)
         assert count_checks(proxy)[1] == errors, "a client that leaves is no error"
         assert proxy.get(WIKI, Cookie=str(len(cases) - 1), Upgrade="websocket", Connection="upgrade") == "502"
