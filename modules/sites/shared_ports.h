@@ -1,5 +1,5 @@
-/* Finds public services that have the address and port of a restricted service. nginx identifies a
- * backend only by these, so the public service exposes the restricted application. */
+/* Finds services with the same address and port, of which one offers a path that another restricts.
+ * nginx identifies a backend only by these, so the first service exposes the restricted page. */
 #pragma once
 
 #include <hivemind/module.h>

@@ -78,7 +78,7 @@ def permitted_exit_codes(step, before, after):
         # The command is applied, but fails, if the cluster refuses a name of the service on this host.
         if any(map(after.committed.has_waiting_claim, after.select(step.actor, step.words[0]))):
             return {1}
-        # On a lost port, the command fails if one service is public and another is restricted, which needs a site file or --internal.
+        # On a lost port, the command fails if one service offers a path that another restricts, which needs a site file or --internal.
         may_be_restricted = after.committed.declared or any(instance.internal for instance in after.instances())
         if may_be_restricted and any(map(after.has_taken_port, after.select(step.actor, *step.words))):
             return {0, 1}

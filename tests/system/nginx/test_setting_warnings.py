@@ -85,6 +85,36 @@ def test_a_port_shared_by_public_and_restricted_services_causes_a_warning(node):
     assert "shares" not in announce(node, f"web 8081 {SHOP} --tag v1")
 
 
+LOGIN = {"service": "sso", "path": "/check"}
+ADMIN = route("/admin", allow=["private"])
+
+
+@pytest.mark.parametrize("names", [False, True])
+def test_a_shared_port_is_compared_path_by_path(node, names):
+    def announce_service(service):
+        return announce(node, f"{service} 8090" + (f" --vhost {service}.corp.internal" if names else ""))
+
+    announce_service("old")
+    for offered, restricted, path in (([], [ADMIN], "/admin"), ([], [route("/app", login=LOGIN)], "/app"),
+                                      ([ADMIN], [route("/admin", allow=["10.0.0.1"])], "/admin"),
+                                      ([ADMIN, route("/admin/help", allow="any")], [ADMIN], "/admin/help"),
+                                      ([ADMIN, route("/app", login=LOGIN)], [ADMIN, route("/app", login=LOGIN)], None)):
+        force(node, site("old.corp.internal", "old", *offered), site("new.corp.internal", "new", *restricted))
+        for output in announce_service("new"), hivemind("doctor", "-c", node.file).stdout:
+            warning = f"service old shares 127.0.0.1:8090 with the restricted service new, so its clients reach {path} of"
+            assert (warning in output) if path else ("shares" not in output), output
+            assert "service new shares" not in output
+
+
+def test_a_shared_port_has_the_rules_of_the_names_that_its_instances_serve(node):
+    force(node, site("www.corp.internal", "app", ADMIN), site("*.apps.corp.internal", "previews", allow=["private"]),
+          site("api.corp.internal", "web", route("/v1", "api", strip=True, allow=["private"])))
+    for port, instance in enumerate(("app {} --vhost pr1.corp.internal", "pr2 {} --vhost pr2.apps.corp.internal", "api {}",
+                                     "pr3 {} --vhost pr3.apps.corp.internal --internal"), 8090):
+        announce(node, f"blog {port}")
+        assert f"the public service blog shares 127.0.0.1:{port}" in announce(node, instance.format(port)), instance
+
+
 def test_a_refused_split_blames_no_other_change(node):
     assert "newer change" not in run(node, "split web v1=90 v9=10", code=1)
 
