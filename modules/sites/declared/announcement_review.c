@@ -2,9 +2,11 @@
 
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
+#include "core/node/module_sites.h"
 #include "core/state/sites/declared_guards.h"
 #include "core/state/sites/declared_sites.h"
 #include "core/wire/setting_review.h"
+#include "modules/sites/declared/guard_support.h"
 #include "modules/sites/files/site_file.h"
 
 #include <hivemind/records.h>
@@ -32,9 +34,11 @@ static bool find_served_rules(const struct hm_records *records, const struct hm_
                                   hm_tags_required_traits(instance->tags, instance->tags_count));
 }
 
-static void review_names(const struct hm_records *records, const struct hm_service *instance,
+static void review_names(const struct hm_view *view, const struct hm_service *instance,
                          struct hm_buf *out)
 {
+    const struct hm_records *records = &view->records;
+    bool has_guards = false;
     HM_LOCAL(hm_guard_cache, guards);
     for (uint32_t i = 0; i < instance->vhosts_count && out->size < REPLY_BYTES_MAX; i++) {
         HM_LOCAL(hm_arena, arena);
@@ -43,6 +47,8 @@ static void review_names(const struct hm_records *records, const struct hm_servi
         if (!find_served_rules(records, instance, name, &arena, &rules)) {
             continue;
         }
+        has_guards |= rules.source.size == 0 &&
+                      hm_guard_cache_find(&guards, records, &instance->name).size > 0;
         if (rules.target.size) {
             hm_buf_printf(out,
                           "%.*s is declared as a redirect to %.*s, so no instance receives its "
@@ -57,6 +63,10 @@ static void review_names(const struct hm_records *records, const struct hm_servi
                           "file\n",
                           HM_TEXT(name), instance->name.text);
         }
+    }
+    if (has_guards &&
+        hm_guard_support_write_warning(view->members.items, view->members.count, out)) {
+        hm_put_u8(out, '\n');
     }
 }
 
@@ -219,7 +229,8 @@ void hm_announcement_review_on_request(struct hm_module_ctx *ctx,
     } else if (request->number == HM_INHERITED_ROUTES_REQUEST) {
         list_inherited_rules(hm_module_records(ctx), message.host_config.services, &reply);
     } else {
-        review_names(hm_module_records(ctx), message.host_config.services, &reply);
+        review_names(hm_state_view(hm_module_state_machine(ctx)), message.host_config.services,
+                     &reply);
     }
     hm_module_reply(ctx, request->token,
                     &(struct hm_reply){.status = status, .body = hm_buf_view(&reply)});

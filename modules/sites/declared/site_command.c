@@ -4,9 +4,12 @@
 #include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
 #include "core/programs/hivemind/framework/reviews.h"
 #include "modules/sites/commands.h"
+#include "modules/sites/declared/guard_support.h"
 #include "modules/sites/declared/site_arguments.h"
 #include "modules/sites/files/site_operation.h"
 #include "modules/sites/nginx_report.h"
+
+#include <hivemind/sites.h>
 
 enum { KEY_DRY_RUN = 256, KEY_PRUNE, KEY_FORCE, KEY_TAKE_OVER };
 
@@ -322,7 +325,8 @@ static bool add_guard_rows(struct hm_cli *cli, const struct hm_site_inventory *i
     return true;
 }
 
-static void add_rows(struct hm_cli *cli, const struct hm_site_inventory *inventory,
+/* Returns true if the rows show guards. */
+static bool add_rows(struct hm_cli *cli, const struct hm_site_inventory *inventory,
                      const struct hm_listed_site *entry, bool shows_options)
 {
     HM_LOCAL(hm_arena, arena);
@@ -338,7 +342,7 @@ static void add_rows(struct hm_cli *cli, const struct hm_site_inventory *invento
                       is_reserved ? " (reserved)" : "");
     }
     if (add_guard_rows(cli, inventory, &rules, hm_buf_text(&backend), shows_options)) {
-        return;
+        return true;
     }
     add_row(cli, &rules, hm_bytes_of_text(""), hm_buf_text(&backend));
     if (shows_options) {
@@ -356,6 +360,29 @@ static void add_rows(struct hm_cli *cli, const struct hm_site_inventory *invento
         if (shows_options) {
             add_option_cells(cli, &rules, route);
         }
+    }
+    return false;
+}
+
+static void warn_of_unenforced_guards(struct hm_client *client)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, warning);
+    const struct hm_message query =
+        HM_MSG(members_query, .role = hm_name_of(HM_NGINX_ROLE), .all = true);
+    struct hm_message reply;
+    if (hm_control_request(&client->control, &query, client->timeout_ms, HM_MSG_members_reply,
+                           &arena, &reply) != HM_OK) {
+        hm_print_error("warning: cannot list the nginx nodes; older releases enforce no guards");
+        return;
+    }
+    HM_AUTO_FREE struct hm_member **members = nullptr;
+    size_t count = 0;
+    HM_EACH(reply.members_reply.members, reply.members_reply.members_count, view) {
+        HM_APPEND(members, count) = &view->member;
+    }
+    if (hm_guard_support_write_warning(members, count, &warning)) {
+        hm_review_print_warnings(hm_buf_view(&warning));
     }
 }
 
@@ -382,8 +409,12 @@ static int run_list(struct hm_cli *cli)
     bool shows_options =
         HM_FIND(inventory->entries, inventory->count, entry, hm_site_has_options(&entry->site));
     hm_cli_table(cli, shows_options ? all_headings : headings);
+    bool shows_guards = false;
     HM_EACH(inventory->entries, inventory->count, entry) {
-        add_rows(cli, inventory, entry, shows_options);
+        shows_guards |= add_rows(cli, inventory, entry, shows_options);
+    }
+    if (shows_guards) {
+        warn_of_unenforced_guards(&cli->invocation->client);
     }
     return EXIT_OK;
 }

@@ -108,3 +108,29 @@ def test_doctor_names_what_an_upgrade_closes():
             daemon.stop()
             cluster.start_build(daemon, BUILD)
         assert fetch(cluster, SHOP)[0] == fetch(cluster, PHOTOS)[0] == 200
+
+
+def test_the_commands_that_state_guards_name_an_nginx_that_does_not_enforce_them():
+    namespaces.enter()
+    with UpgradeCluster() as cluster:
+        (node,) = cluster.add_controls(1, "control, dns, nginx")
+        proxy = cluster.proxies[node]
+        cluster.start_all()
+        run_ok(node, "upgrade hold")
+        node.stop()
+        cluster.start_build(node, BUILD)
+        port, file = cluster.start_application("blog", node.address), node.dir / "sites.yaml"
+        warning = f"nginx nodes that run an older release do not enforce guards: {proxy.name}."
+
+        def list_warnings(routes):
+            file.write_text(f"sites: [{{name: {BLOG}, service: blog, allow: any, routes: [{routes}]}}]")
+            results = [node.cli(*command) for command in (("site apply", file), ("announce", "blog", port, "--vhost", f"pr1.{ZONE}"), ("site list",))]
+            assert all(done.returncode == 0 for done in results), results
+            return [(done.stdout + done.stderr).count(warning) for done in results]
+
+        assert list_warnings("") == [0, 0, 0]
+        assert list_warnings("{prefix: /admin, allow: [private]}") == [1, 1, 1]
+        proxy.stop()
+        cluster.start_build(proxy, BUILD)
+        until("the cluster knows the new release", lambda: warning not in node.cli("site list").stderr, SETTLE_S)
+        assert list_warnings("{prefix: /admin, allow: [10.0.0.1]}") == [0, 0, 0]
