@@ -6,7 +6,10 @@
 #include <string.h>
 
 /* For the rules that a declaration of the name replaces. */
-#define DECLARATION_REMEDY   "declare the name with the rules that it needs, or else with this site"
+#define DECLARATION_REMEDY                                                                    \
+    "declare the name with the rules that it needs, and repeat the restricted routes of the " \
+    "service's other sites. "                                                                 \
+    "Or else apply this site, which requires --force if the service has such routes"
 #define DECLARATION_TEMPLATE "{name: NAME, service: SERVICE, allow: any, login: none}"
 #define DECLARATION_OPENS                                                                  \
     "this site publishes every page of SERVICE, including the pages that its other sites " \

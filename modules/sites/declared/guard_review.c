@@ -52,7 +52,8 @@ static void review_closing(struct review *review, struct hm_bytes name,
     hm_buf_printf(&message,
                   "%.*s is not declared, so the restrictions of the service %s would close all of "
                   "its paths (allow %.*s). To keep the name open, and publish every page of the "
-                  "service, declare this site too: - {name: \"%.*s\", service: %s, allow: any, "
+                  "service, declare this site too, with --force if the service has restricted "
+                  "routes: - {name: \"%.*s\", service: %s, allow: any, "
                   "login: none}",
                   HM_TEXT(name), service->text, HM_TEXT(hm_site_spell_allow(hm_buf_view(&allow))),
                   HM_TEXT(name), service->text);

@@ -196,3 +196,18 @@ def test_the_saved_table_has_the_guards(sites):
     proxy.start()
     until("nginx serves its saved table", lambda: proxy.get(PREVIEW).startswith("200"))
     assert visit(sites, PREVIEW, "/admin") == "403 guarded_name"
+
+
+def test_the_notice_offers_the_declaration_that_keeps_a_restricted_route(sites):
+    apply(sites.control, site(WWW, "web", ADMIN))
+    start_preview(sites)
+    assert visit(sites, PREVIEW, "/admin") == "403 guarded_name"
+    notice = until("the request is counted", lambda: list_notices(sites).get(("guarded_name", PREVIEW, 1)))
+    assert 0 <= notice["remedy"].find("restricted routes") < notice["remedy"].find("--force")
+
+    file = sites.control.dir / "remedy.yaml"
+    file.write_text(f"sites: [{notice['template'].replace('NAME', PREVIEW).replace('SERVICE', 'web')}]")
+    assert sites.control.cli("site apply", file).returncode == 1
+    assert sites.control.cli("site apply", file, "--force", "--dry-run").returncode == 0
+    apply(sites.control, site(PREVIEW, "web", route("/admin", allow=[LOCAL, OFFICE, PARTNER])))
+    assert [visit(sites, PREVIEW, "/admin", client)[:3] for client in (PARTNER, VISITOR)] == ["200", "403"]
