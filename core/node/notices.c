@@ -20,8 +20,14 @@ struct rule_notices {
     hm_ms log_at; /* the earliest time of the rule's next log line */
 };
 
+struct notice_source {
+    struct hm_module_ctx *ctx; /* nullptr: unused */
+    void (*flush)(struct hm_module_ctx *ctx);
+};
+
 struct hm_notices {
     struct rule_notices rules[HM_NOTICE_RULE_COUNT];
+    struct notice_source sources[HM_NOTICE_RULE_COUNT]; /* each has at least one rule */
 };
 
 static void log_notice(struct hm_node *node, const struct hm_notice *notice)
@@ -57,6 +63,14 @@ void hm_module_raise_notice(struct hm_module_ctx *ctx, const struct hm_notice *n
     }
 }
 
+void hm_module_set_notice_flush(struct hm_module_ctx *ctx, void (*flush)(struct hm_module_ctx *))
+{
+    struct notice_source *source = HM_FIND(ctx->node->notices->sources, HM_NOTICE_RULE_COUNT, one,
+                                           one->ctx == ctx || !one->ctx);
+    HM_ASSERT(source);
+    *source = (struct notice_source){ctx, flush};
+}
+
 bool hm_notice_is_outdated_by(const struct hm_change_note *note)
 {
     return note->kind == HM_CHANGE_RECORD && hm_name_is(&note->scope, HM_SCOPE_SITES);
@@ -86,6 +100,11 @@ bool hm_notices_answer_request(struct hm_node *node, const struct hm_request *re
     }
     if (!hm_incoming_may_command(node, request->token, &request->from, nullptr)) {
         return true;
+    }
+    HM_EACH(node->notices->sources, HM_NOTICE_RULE_COUNT, source) {
+        if (source->ctx) {
+            source->flush(source->ctx);
+        }
     }
     HM_LOCAL(hm_buf, body);
     HM_EACH(node->notices->rules, HM_NOTICE_RULE_COUNT, rule) {

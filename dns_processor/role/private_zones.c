@@ -68,10 +68,22 @@ static void raise_notices(struct hm_dns *dns, hm_ms)
     dns->private_zones->raise_at = HM_NEVER;
 }
 
+static void flush_notices(struct hm_module_ctx *ctx)
+{
+    raise_notices(hm_module_state(ctx), hm_module_now(ctx));
+}
+
+static enum hm_status register_flush(struct hm_dns *dns, struct hm_buf *)
+{
+    hm_module_set_notice_flush(dns->ctx, flush_notices);
+    return HM_OK;
+}
+
 const struct hm_dns_subsystem hm_dns_subsystem_private_zones = {
     .keeps = HM_DNS_STATE(private_zones),
     .init = init_restriction,
     .configure = discard_refusals,
+    .start = register_flush,
     .tick = raise_notices,
     .deadline = find_notice_deadline,
 };

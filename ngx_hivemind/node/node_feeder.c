@@ -130,6 +130,14 @@ static void raise_guard_notices(struct hm_module_ctx *ctx)
     }
 }
 
+static void flush_notices(struct hm_module_ctx *ctx)
+{
+    if (only->counts) {
+        take_notices(ctx);
+    }
+    raise_guard_notices(ctx);
+}
+
 static void discard_notices(void)
 {
     if (only->counts) {
@@ -181,6 +189,7 @@ static void rescan_networks(struct hm_feeder *feeder, const struct hm_addr *own)
 static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
 {
     discard_notices(); /* they precede a reload */
+    hm_module_set_notice_flush(ctx, flush_notices);
     raise_withheld_services(ctx);
     hm_https_start(&only->https, ctx);
     rescan_networks(only, hm_module_address(ctx));

@@ -131,7 +131,7 @@ def test_the_notice_has_an_acl_that_admits_the_resolver(cluster):
     server = Server(cluster, RATE_LIMIT)
     for name in DB, "printer.lan", "other.example", f"missing.{ZONE}":
         assert server.ask(RESOLVER, name) == "REFUSED"
-    until("the notice counts the queries", lambda: {site: notice["count"] for site, notice in server.read_notices().items()} == {ZONE: 2})
+    assert {site: notice["count"] for site, notice in server.read_notices().items()} == {ZONE: 2}
     notice = server.read_notices()[ZONE]
     assert notice["unverified"] == {"peer": RESOLVER, "path": f"missing.{ZONE}"}
     line, = (line for line in server.node.log.read_text().splitlines() if "rule=private_zones" in line)

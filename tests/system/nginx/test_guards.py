@@ -211,3 +211,11 @@ def test_the_notice_offers_the_declaration_that_keeps_a_restricted_route(sites):
     assert sites.control.cli("site apply", file, "--force", "--dry-run").returncode == 0
     apply(sites.control, site(PREVIEW, "web", route("/admin", allow=[LOCAL, OFFICE, PARTNER])))
     assert [visit(sites, PREVIEW, "/admin", client)[:3] for client in (PARTNER, VISITOR)] == ["200", "403"]
+
+
+def test_doctor_counts_a_request_that_has_just_been_refused(sites):
+    apply(sites.control, site(WWW, "web", ADMIN))
+    start_preview(sites)
+    for count in range(1, 6):
+        assert visit(sites, PREVIEW, "/admin") == "403 guarded_name"
+        assert list(list_notices(sites)) == [("guarded_name", PREVIEW, count)]

@@ -227,6 +227,10 @@ const struct hm_addr *hm_module_address(const struct hm_module_ctx *ctx)
     return &ctx->config.addr;
 }
 
+void hm_module_set_notice_flush(struct hm_module_ctx *, void (*)(struct hm_module_ctx *))
+{
+}
+
 void hm_module_raise_notice(struct hm_module_ctx *, const struct hm_notice *)
 {
 }
