@@ -70,10 +70,29 @@ static bool is_stated_public(const ngx_http_request_t *r)
            hm_cache_control_is_stated_public(&site->declaration, ngx_http_hivemind_get_path(r));
 }
 
+/* The cookies of the login, of the sticky session and of the backend all precede the response
+ * steps. A failed attempt leaves a removed header. */
+static bool sets_cookie(const ngx_http_request_t *r)
+{
+    for (const ngx_list_part_t *part = &r->headers_out.headers.part; part; part = part->next) {
+        HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
+            if (header->hash && ngx_http_hivemind_header_is(header, "Set-Cookie")) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Not inline, so that a public response does not pay for the stack frame. */
 [[gnu::noinline]] static ngx_int_t make_private(ngx_http_request_t *r)
 {
-    if (r != r->main || is_stated_public(r)) {
+    if (r != r->main) {
+        return NGX_OK;
+    }
+    /* A cache would store the cookie with the page, and give the session to every client. */
+    const bool has_public_route = is_stated_public(r);
+    if (has_public_route && !sets_cookie(r)) {
         return NGX_OK;
     }
     HM_LOCAL(hm_buf, directives);
@@ -96,7 +115,7 @@ static bool is_stated_public(const ngx_http_request_t *r)
     }
     /* The directive `expires` runs later, and would write its value into a removed header. */
     ngx_memzero(&r->headers_out.cache_control, sizeof r->headers_out.cache_control);
-    if (was_shared && is_forwarded(r)) {
+    if (was_shared && !has_public_route && is_forwarded(r)) {
         const ngx_str_t host = r->headers_in.server;
         ngx_http_hivemind_raise_notice(r, HM_NOTICE_SHARED_CACHES, HM_ROUTE_VHOST,
                                        (struct hm_bytes){host.data, host.len});

@@ -12,6 +12,7 @@ from site_proxy import announce
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
 
 WIKI, INTRA, BLOG = "wiki.corp.internal", "intra.corp.internal", "blog.corp.internal"
+STICKY = "sticky.corp.internal"
 LOGIN = {"service": "sso", "path": "/check"}
 ALICE = {"Cookie": "user=alice"}
 PROXIED = {"X_Forwarded_For": "10.0.0.7"}
@@ -27,6 +28,17 @@ class Cacheable(Application):
         headers = urllib.parse.parse_qsl(self.path.partition("?")[2]) or [("Cache-Control", SHARED)]
         for header in (*headers, *((name, "max-age=600") for name in CDN_HEADERS), ("Content-Length", 0)):
             self.send_header(*header)
+        self.end_headers()
+
+
+class RenewingLogin(Application):
+    """Admits every client, and renews an old session."""
+
+    def do_GET(self):
+        self.send_response(200)
+        if self.headers["Cookie"] == "session=old":
+            self.send_header("Set-Cookie", "session=new")
+        self.send_header("Content-Length", "0")
         self.end_headers()
 
 
@@ -90,6 +102,25 @@ def test_only_the_longest_literal_route_keeps_a_public_header():
         assert [read_caching(proxy, INTRA, path, **PROXIED) for path in ("/assets", "/assets/a%20b.png?v=1")] == [STATED] * 2
         for path in "/", "/slow", "/%61ssets/a", "/assets/staff/a", "/assets/STAFF", "/report?X-Accel-Redirect=/assets/a", "/assets?X-Accel-Redirect=/a":
             assert read_caching(proxy, INTRA, path, **PROXIED, **ALICE) == "private, max-age=86400", path
+
+
+def test_a_restricted_response_with_a_cookie_is_private_despite_its_route():
+    with Sites() as sites:
+        proxy = start_services(sites)
+        announce(sites.hosts[0], "renewer", start_application("renewer", handler=RenewingLogin))
+        announce(sites.hosts[0], "sticky", start_application("sticky", handler=Cacheable), "--sticky")
+        assets = route("/assets", response_headers={"Cache-Control": STATED})
+        apply(sites.control, site(WIKI, "wiki", assets, login={**LOGIN, "service": "renewer"}), site(STICKY, "sticky", assets, allow=["private"]),
+              site(BLOG, "blog", assets))
+        for host, path, headers, name in ((WIKI, "/assets/a", {"Cookie": "session=old"}, "session"), (WIKI, "/assets/a?set-cookie=own%3D1", {}, "own"),
+                                          (WIKI, "/assets/a?X-Accel-Redirect=/assets/b", {"Cookie": "session=old"}, "session"),
+                                          (STICKY, "/assets/a", {}, "hivemind_sticky")):
+            assert read_caching(proxy, host, path, **headers, **PROXIED) == "private, max-age=86400", (host, path)
+            cookie = proxy.headers["Set-Cookie"].split(";")[0]
+            assert cookie.startswith(f"{name}=")
+            assert read_caching(proxy, host, "/assets/a", Cookie=cookie, **PROXIED) == STATED, (host, path)
+        assert read_caching(proxy, BLOG, "/assets/a?Set-Cookie=own%3D1", **PROXIED) == STATED
+        assert "shared_caches" not in (proxy.dir / "log").read_text()  # the site has the notice's route already
 
 
 def test_a_notice_names_the_site_whose_assets_a_proxy_no_longer_caches():
