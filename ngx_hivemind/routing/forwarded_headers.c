@@ -115,6 +115,7 @@ bool hm_forwarded_matches_proxy_header(struct hm_bytes name)
         return false;
     }
     return matches_header(name, "x-forwarded-*") || matches_header(name, "forwarded") ||
-           matches_header(name, "x-real-ip") || matches_header(name, "x-original-uri") ||
-           matches_header(name, "x-original-url") || matches_header(name, "x-rewrite-url");
+           matches_header(name, "x-real-ip") || matches_header(name, "client-ip") ||
+           matches_header(name, "x-original-uri") || matches_header(name, "x-original-url") ||
+           matches_header(name, "x-rewrite-url");
 }

@@ -38,6 +38,13 @@ bool hm_forwarded_matches_proxy_header(struct hm_bytes name);
  * punctuation is equal. Inline, because every header of every request is tested. */
 static inline bool hm_forwarded_is_proxy_header(struct hm_bytes name)
 {
-    int initial = name.size ? name.data[0] | 0x20 : 0;
-    return (initial == 'x' || initial == 'f') && hm_forwarded_matches_proxy_header(name);
+    /* Forwarded, Client-IP and X-Real-IP are the shortest names. All others begin with X. */
+    constexpr size_t shortest = sizeof "Forwarded" - 1;
+    if (name.size < shortest) {
+        return false;
+    }
+    int initial = name.data[0] | 0x20;
+    bool may_match =
+        initial == 'x' || (name.size == shortest && (initial == 'f' || initial == 'c'));
+    return may_match && hm_forwarded_matches_proxy_header(name);
 }

@@ -27,8 +27,10 @@ CLIENT = "192.0.2.5"
 FOR_CLIENT = [("X-Forwarded-For", CLIENT)]
 FORGED = [(name, "forged") for name in (
     "X-Forwarded-Port", "x-forwarded-prefix", "X-Forwarded-Ssl", "X-Forwarded-Protocol", "X_Forwarded_For", "X.Forwarded.Host", "X-Forwarded-Host",
-    "FORWARDED", "X-Real-IP", "X_Real_IP", "X-Original-URL", "X-Original-URI", "X-Rewrite-URL", "X-Forwarded-For", "X-Forwarded-For")]
-KEPT = [("X-Forwarded-Proto", "https"), ("X-Forwarded", "kept"), ("Forwarded-By", "kept"), ("X-Real-IP-Country", "kept")]
+    "FORWARDED", "X-Real-IP", "X_Real_IP", "X-Original-URL", "X-Original-URI", "X-Rewrite-URL", "X-Forwarded-For", "X-Forwarded-For",
+    "Client-IP", "client_ip", "CLIENT.IP")]
+KEPT = [("X-Forwarded-Proto", "https"), ("X-Forwarded", "kept"), ("Forwarded-By", "kept"), ("X-Real-IP-Country", "kept"),
+        ("Client-ID", "kept"), ("True-Client-IP", "kept")]
 
 
 class Echo(Application):
@@ -95,7 +97,7 @@ def test_a_public_peer_loses_its_forwarding_headers(sites):
             location / {{ proxy_pass http://shop; }}
             location /raw {{ proxy_request_buffering off; proxy_pass http://shop; }}
             location /stated {{ proxy_set_header X-Real-IP $http_x_real_ip; proxy_pass http://shop; }} }}"""})
-    others = [(f"Other-{number}", "kept") for number in range(45)]  # nginx keeps 20 headers in each part of its list
+    others = [(f"Other-{number}", "kept") for number in range(3 * len(FORGED))]  # nginx keeps 20 headers in each part of its list
     mixed = [header for number, forged in enumerate(FORGED) for header in (forged, *others[3 * number:3 * number + 3])]
     for headers in [*mixed, *KEPT], [*others, *KEPT, *FORGED], [*FORGED, *KEPT, *others]:
         for target, path in (port, "/"), (port, "/api/items"), (own_port, "/"), (own_port, "/raw"):
