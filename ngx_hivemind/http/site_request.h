@@ -29,6 +29,8 @@ struct ngx_http_hivemind_site_request {
     bool has_rules;             /* false: `site` is empty, because no site's rules apply */
     bool states_login;          /* a site that the request names has the key `login` */
     bool follows_redirect;      /* if `site` is a redirected name, its target's rules apply too */
+    bool checks_sent_path;      /* check the path of sent_path.h, in place of the request's paths */
+    bool is_routed; /* with `checks_sent_path`: a route of `site` has chosen the backend */
     struct ngx_http_hivemind_logins logins; /* those of `site` that the path needs */
     hm_route_set suffix_restrictions; /* the allowlists that apply only by the path's suffix */
 };

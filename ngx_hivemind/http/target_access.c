@@ -3,6 +3,7 @@
 #include "ngx_hivemind/common/attempts.h"
 #include "ngx_hivemind/common/site_lookup.h"
 #include "ngx_hivemind/http/login_check.h"
+#include "ngx_hivemind/http/sent_path.h"
 #include "ngx_hivemind/http/site_request.h"
 #include "ngx_hivemind/http/steps/guards.h"
 #include "ngx_hivemind/http/steps/login.h"
@@ -22,6 +23,47 @@ static const struct hm_site *site_of_route(const ngx_http_request_t *r,
     return route && hm_name_equal(&route->service, &peer->target.service) ? site : NULL;
 }
 
+/* Applies the rules of a virtual host to the path that `proxy_pass` has put into the request. It is
+ * too late to ask a login service. Not inline, so that other requests do not pay for the stack
+ * frame. */
+[[gnu::noinline]] static enum ngx_hivemind_reason
+check_sent_path(const struct ngx_http_hivemind_upstream_request *request,
+                const struct hm_site *site)
+{
+    ngx_http_request_t *r = request->r;
+    struct ngx_http_hivemind_site_request at_site = {.r = r,
+                                                     .check_access = request->check_access,
+                                                     .site = site,
+                                                     .has_rules = true,
+                                                     .follows_redirect = true,
+                                                     .checks_sent_path = true,
+                                                     .is_routed = request->peer.has_path_route ||
+                                                                  request->is_stripped};
+    if (request->check_access(&at_site) != NGX_OK) {
+        return NGX_HIVEMIND_SERVICE_ALLOWLIST;
+    }
+    site = at_site.site;
+    if (site->has_login && !ngx_http_hivemind_has_passed_login(r, site, at_site.logins)) {
+        ngx_log_error(
+            NGX_LOG_ERR, r->connection->log, 0,
+            "hivemind: \"proxy_pass\" sends a path of \"%*s\" whose login the request has "
+            "not passed. Change the path with \"rewrite\" instead, or give the client's path the "
+            "same login",
+            site->name_size, site->name);
+        return NGX_HIVEMIND_LOGIN_SKIPPED;
+    }
+    return NGX_HIVEMIND_NO_REASON;
+}
+
+/* The site steps ignore the client's URI after `error_page`, but `$request_uri` still sends it. */
+static inline bool has_unchecked_path(const struct ngx_http_hivemind_upstream_request *request)
+{
+    const ngx_http_request_t *r = request->r;
+    return request->peer.conf->by_vhost &&
+           (ngx_http_hivemind_sends_other_uri(r) ||
+            (r->upstream->uri.len && !ngx_http_hivemind_keeps_original_path(r)));
+}
+
 static inline enum ngx_hivemind_reason
 check_site(const struct ngx_http_hivemind_upstream_request *request, const struct hm_site *site)
 {
@@ -34,15 +76,18 @@ check_site(const struct ngx_http_hivemind_upstream_request *request, const struc
     if (!site || request->check_access(&at_site) != NGX_OK) {
         return NGX_HIVEMIND_SERVICE_ALLOWLIST;
     }
-    site = at_site.site;
-    if (site->has_login && !ngx_http_hivemind_has_passed_login(r, site, at_site.logins)) {
+    const struct hm_site *rules = at_site.site;
+    if (!rules->restricts_paths) {
+        return NGX_HIVEMIND_NO_REASON;
+    }
+    if (rules->has_login && !ngx_http_hivemind_has_passed_login(r, rules, at_site.logins)) {
         ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
                       "hivemind: the request has not passed the login of \"%*s\". Only requests "
                       "with that host name can reach the site",
-                      site->name_size, site->name);
+                      rules->name_size, rules->name);
         return NGX_HIVEMIND_LOGIN_SKIPPED;
     }
-    return NGX_HIVEMIND_NO_REASON;
+    return has_unchecked_path(request) ? check_sent_path(request, site) : NGX_HIVEMIND_NO_REASON;
 }
 
 enum ngx_hivemind_reason

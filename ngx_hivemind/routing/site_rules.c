@@ -208,7 +208,7 @@ static bool parse_login(struct hm_site *site, struct hm_bytes value, struct hm_s
     if (value.size == 0) {
         return true;
     }
-    site->has_login = true;
+    site->has_login = site->restricts_paths = true;
     bool has_service = hm_text_name(&value, &out->login.service);
     out->login.path = hm_text_word(&value);
     out->login.sign_in = hm_text_word(&value);
@@ -273,6 +273,7 @@ static bool parse_line(struct hm_site *site, struct hm_bytes line)
         }
         route->omits_allow = hm_text_is(value, OMITTED_ALLOW);
         route->allow = (struct hm_bytes){value.data, route->omits_allow ? 0 : value.size};
+        site->restricts_paths |= hm_site_route_has_allowlist(route);
     } else if (read_value(line, STRIP, &value)) {
         route = obtain_route(site, value);
         if (!route) {
@@ -294,7 +295,7 @@ static void clear_parsed_rules(struct hm_site *site)
     site->declaration.routes = site->routes;
     site->declaration.routes_count = 0;
     site->target = (struct hm_bytes){0};
-    site->is_closed = site->strips = false;
+    site->is_closed = site->strips = site->restricts_paths = false;
     if (site->has_options) {
         site->declaration.options = (struct hm_site_options){0};
         site->has_options = site->has_login = site->states_login = false;

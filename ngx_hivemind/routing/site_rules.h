@@ -57,6 +57,7 @@ struct hm_site {
     bool has_guards;       /* only for a service: it has guards, or the table cannot be read */
     bool is_closed;        /* an allowlist applies to all paths, or the table cannot be read */
     bool strips;           /* a route removes its prefix */
+    bool restricts_paths;  /* a route has an allowlist, or some path needs a login */
     bool has_options;      /* see hm_site_has_options; the next three fields are zero otherwise */
     bool has_login;        /* some path needs a login */
     bool states_login;     /* the site or a route has the key `login`, which may be `none` */

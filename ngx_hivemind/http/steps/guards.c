@@ -4,6 +4,7 @@
 #include "ngx_hivemind/http/cache_bypass.h"
 #include "ngx_hivemind/http/notices.h"
 #include "ngx_hivemind/http/outcome.h"
+#include "ngx_hivemind/http/sent_path.h"
 #include "ngx_hivemind/http/steps/allowlist.h"
 #include "ngx_hivemind/http/steps/shared_caches.h"
 #include "ngx_hivemind/process/shared_memory.h"
@@ -38,15 +39,14 @@ static struct paths list_request_paths(const ngx_http_request_t *r, bool include
     return paths;
 }
 
-/* Only `proxy_pass` records the URI that it sends, and only that directive can replace the URI. */
 static struct paths list_sent_paths(const ngx_http_request_t *r)
 {
-    const ngx_str_t uri = r->upstream->uri;
-    if (uri.len == 0) {
-        return list_request_paths(r, true);
+    if (ngx_http_hivemind_breaks_request_line(r)) {
+        /* The request can reach any page, like a dot segment, which must pass all guards. */
+        return (struct paths){.first = hm_bytes_of_text("/..")};
     }
-    const u_char *query = memchr(uri.data, '?', uri.len);
-    return (struct paths){.first = {uri.data, query ? (size_t)(query - uri.data) : uri.len}};
+    const struct hm_bytes sent = ngx_http_hivemind_get_sent_path(r);
+    return sent.size ? (struct paths){.first = sent} : list_request_paths(r, true);
 }
 
 /* Returns the text with each %XX decoded once, or an empty text if memory is exhausted. */

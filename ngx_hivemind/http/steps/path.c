@@ -2,6 +2,7 @@
 
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/reasons.h"
+#include "ngx_hivemind/http/sent_path.h"
 #include "ngx_hivemind/http/steps/allowlist.h"
 #include "ngx_hivemind/http/steps/suffix.h"
 #include "ngx_hivemind/routing/prefix_removal.h"
@@ -20,6 +21,9 @@ static ngx_int_t check_allowlists(struct ngx_http_hivemind_site_request *request
                                   const struct hm_declared_route *alias,
                                   const struct hm_request_path *path)
 {
+    if (!request->site->restricts_paths) {
+        return NGX_OK;
+    }
     hm_route_set all = find_restrictions(request->site, alias, path);
     if (all == 0) {
         return NGX_OK;
@@ -30,6 +34,15 @@ static ngx_int_t check_allowlists(struct ngx_http_hivemind_site_request *request
     request->suffix_restrictions |= all & ~restrictions;
     return ngx_http_hivemind_check_route_allowlists(request->r, request->site, restrictions,
                                                     NGX_HIVEMIND_ROUTE_ALLOWLIST);
+}
+
+static ngx_int_t refuse_dot_segment(const struct ngx_http_hivemind_site_request *request)
+{
+    ngx_log_error(NGX_LOG_ERR, request->r->connection->log, 0,
+                  "hivemind: invalid path: \"%*s\" has routes or a login, so a path cannot "
+                  "contain the segments \".\" and \"..\"",
+                  request->site->name_size, request->site->name);
+    return ngx_http_hivemind_refuse(request->r, NGX_HIVEMIND_INVALID_PATH);
 }
 
 /* Returns NGX_OK if the site's routes allow every interpretation of a path, or an HTTP status.
@@ -45,11 +58,7 @@ static ngx_int_t check_path(struct ngx_http_hivemind_site_request *request, stru
     }
     struct hm_request_path path = hm_request_path_parse(text, buffer);
     if (path.has_dot_segment) {
-        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
-                      "hivemind: invalid path: \"%*s\" has routes or a login, so a path cannot "
-                      "contain the segments \".\" and \"..\"",
-                      site->name_size, site->name);
-        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
+        return refuse_dot_segment(request);
     }
     if (site->has_login) {
         hm_site_add_logins(&site->declaration, &path, need);
@@ -58,13 +67,35 @@ static ngx_int_t check_path(struct ngx_http_hivemind_site_request *request, stru
     return check_allowlists(request, nullptr, &path);
 }
 
+/* Checks a path that the service of `route` receives without the route's prefix. Returns as
+ * check_path. */
+static inline ngx_int_t check_alias_path(struct ngx_http_hivemind_site_request *request,
+                                         const struct hm_declared_route *route,
+                                         const struct hm_request_path *path,
+                                         struct hm_login_need *need)
+{
+    ngx_http_request_t *r = request->r;
+    const struct hm_site *site = request->site;
+    /* Without its prefix, "/api/\host/admin" would look like a host name and the path "/admin",
+     * which avoids the allowlist of a route for "/api/admin". */
+    if (path->may_have_host) {
+        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                      "hivemind: invalid path: after a route has removed its prefix, the path "
+                      "cannot begin with two separators");
+        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
+    }
+    if (site->has_login) {
+        hm_site_add_alias_logins(&site->declaration, route, path, need);
+    }
+    return check_allowlists(request, route, path);
+}
+
 /* Checks what remains of `text` after `route` has removed its prefix. Returns as check_path. */
 static ngx_int_t check_stripped_path(struct ngx_http_hivemind_site_request *request,
                                      const struct hm_declared_route *route, struct hm_bytes text,
                                      struct hm_login_need *need)
 {
     ngx_http_request_t *r = request->r;
-    const struct hm_site *site = request->site;
     uint8_t *buffer = ngx_pnalloc(r->pool, 2 * text.size + 1);
     if (buffer == NULL) {
         return NGX_HTTP_INTERNAL_SERVER_ERROR;
@@ -74,18 +105,7 @@ static ngx_int_t check_stripped_path(struct ngx_http_hivemind_site_request *requ
         return NGX_OK;
     }
     const struct hm_request_path path = hm_request_path_parse(rest, buffer + rest.size);
-    /* Without its prefix, "/api/\host/admin" would look like a host name and the path "/admin",
-     * which avoids the allowlist of a route for "/api/admin". */
-    if (path.may_have_host) {
-        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
-                      "hivemind: invalid path: after a route has removed its prefix, the path "
-                      "cannot begin with two separators");
-        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
-    }
-    if (site->has_login) {
-        hm_site_add_alias_logins(&site->declaration, route, &path, need);
-    }
-    return check_allowlists(request, route, &path);
+    return check_alias_path(request, route, &path, need);
 }
 
 /* Checks a path with and without the prefix that its route removes. Returns as check_path. */
@@ -103,6 +123,68 @@ static ngx_int_t check_path_forms(struct ngx_http_hivemind_site_request *request
     return route && route->strip ? check_stripped_path(request, route, text, need) : NGX_OK;
 }
 
+/* Checks a sent path from which `route` removes nothing. The site's prefixes describe the pages of
+ * other services too, so only the routes that lead to the route's service apply. */
+static ngx_int_t check_routed_path(struct ngx_http_hivemind_site_request *request,
+                                   const struct hm_declared_route *route, struct hm_bytes text,
+                                   struct hm_login_need *need)
+{
+    const struct hm_bytes prefix = route->prefix;
+    uint8_t *buffer = ngx_pnalloc(request->r->pool, prefix.size + 2 * text.size + 1);
+    if (buffer == nullptr) {
+        return NGX_HTTP_INTERNAL_SERVER_ERROR;
+    }
+    const struct hm_request_path path = hm_request_path_parse(text, buffer);
+    if (path.has_dot_segment) {
+        return refuse_dot_segment(request);
+    }
+    if (!route->strip && hm_request_path_must_match(&path, prefix)) {
+        return check_path(request, text, need); /* the path is no alias */
+    }
+    /* The route itself offers the page under its prefix. */
+    ngx_int_t status = NGX_OK;
+    if (route->strip) {
+        uint8_t *whole = buffer + text.size + 1;
+        memcpy(ngx_cpymem(whole, prefix.data, prefix.size), text.data, text.size);
+        status = check_path(request, (struct hm_bytes){whole, prefix.size + text.size}, need);
+    } else if (hm_request_path_may_match(&path, prefix)) {
+        status = check_path(request, text, need);
+    }
+    return status == NGX_OK ? check_alias_path(request, route, &path, need) : status;
+}
+
+/* Checks the path that the backend receives. Returns as check_path. */
+[[gnu::noinline]] static ngx_int_t check_sent_path(struct ngx_http_hivemind_site_request *request,
+                                                   struct hm_login_need *need)
+{
+    ngx_http_request_t *r = request->r;
+    const struct hm_site *site = request->site;
+    if (ngx_http_hivemind_breaks_request_line(r)) {
+        ngx_log_error(
+            NGX_LOG_ERR, r->connection->log, 0,
+            "hivemind: invalid path: \"%*s\" has restricted paths, so \"proxy_pass\" cannot send a "
+            "decoded space or control character. Change the path with \"rewrite\" instead of a "
+            "variable",
+            site->name_size, site->name);
+        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
+    }
+    const struct hm_bytes sent = ngx_http_hivemind_get_sent_path(r);
+    const struct hm_declared_route *route =
+        request->is_routed ? hm_site_find_route(&site->declaration, ngx_http_hivemind_get_path(r))
+                           : nullptr;
+    if (!route) {
+        return check_path(request, sent, need);
+    }
+    uint8_t *buffer = ngx_pnalloc(r->pool, sent.size);
+    if (buffer == nullptr) {
+        return NGX_HTTP_INTERNAL_SERVER_ERROR;
+    }
+    struct hm_bytes rest;
+    return route->strip && hm_path_remove_prefix(sent, route->prefix, buffer, &rest)
+               ? check_path_forms(request, sent, need)
+               : check_routed_path(request, route, sent, need);
+}
+
 /* Checks the path that the client sent, and the path that nginx has normalized or rewritten. The
  * configuration decides which of the two paths the backend receives. Returns as check_path. The
  * needs may be NULL if the site has no login. */
@@ -110,6 +192,9 @@ static ngx_int_t check_routes(struct ngx_http_hivemind_site_request *request,
                               struct hm_login_need *original_need,
                               struct hm_login_need *current_need)
 {
+    if (request->checks_sent_path) {
+        return check_sent_path(request, current_need);
+    }
     ngx_http_request_t *r = request->r;
     struct hm_bytes current = {r->uri.data, r->uri.len};
     struct hm_bytes original = ngx_http_hivemind_get_original_path(r);

@@ -11,7 +11,8 @@
 #pragma GCC visibility push(hidden)
 
 /* The step that refuses an ambiguous path, applies the allowlists of the routes that match the
- * path, and sets `logins` and `suffix_restrictions`. */
+ * path, and sets `logins` and `suffix_restrictions`. With `checks_sent_path`, the path is the path
+ * that the backend receives, and its login is `logins.current`. */
 ngx_int_t ngx_http_hivemind_check_path(struct ngx_http_hivemind_site_request *request);
 
 #pragma GCC visibility pop

@@ -152,6 +152,52 @@ def test_an_upstream_checks_the_path_that_the_backend_receives(sites):
     assert visit(sites, "old", "/scgi/page") == "502 instances_failed"
 
 
+def test_the_routes_of_a_site_apply_to_the_path_that_the_backend_receives(sites):
+    proxy = sites.proxies[0]
+    routes = [ADMIN, route("/staff", login=LOGIN), route("/team", login=LOGIN), route("/ops", login={**LOGIN, "path": "/check?ops"}),
+              route("/v1", "api", strip=True), route("/v1/keys", allow=[LOCAL, OFFICE]), route("/v2", "api"), route("/v2/users", login=LOGIN)]
+    apply(sites.control, site(WWW, "web", *routes, redirects=[STAFF]))
+    locations = """location /app/ { proxy_pass http://hivemind_sites/; }
+        location /loose { proxy_pass http://hivemind_sites/; }
+        location /team/ { proxy_pass http://hivemind_sites/; }
+        location ~ ^/re(/[^#]*) { proxy_pass http://hivemind_sites$1; }
+        location ~ ^/service(/[^#]*) { proxy_pass http://web$1; }
+        location /host/ { proxy_pass http://by_host/; }
+        location /fixed/ { proxy_pass http://fixed/; }
+        location /renamed/ { proxy_pass http://renamed/; }
+        location /cached/ { proxy_cache own; proxy_cache_valid 1h; proxy_pass http://hivemind_sites/; }
+        location /admin/error { error_page 403 = /error; }
+        location = /error { proxy_pass http://hivemind_sites$request_uri; }
+        location /v1/whole/ { proxy_pass http://hivemind_sites/v1/; }
+        location /v1/bare/ { proxy_pass http://hivemind_sites/; }
+        location /v2/whole/ { proxy_pass http://hivemind_sites/v2/; }
+        location /v2/bare/ { proxy_pass http://hivemind_sites/; }"""
+    add_servers(sites, {}, f"""upstream by_host {{ hivemind vhost=$host; }} upstream fixed {{ hivemind vhost={WWW}; }}
+        upstream renamed {{ hivemind vhost={STAFF}; }} proxy_cache_path {proxy.dir}/own keys_zone=own:1m;
+        server {{ server_name {WWW}; include /etc/nginx/snippets/hivemind-site.conf; {locations} }}""")
+    mappings = "/app", "/re", "/host", "/fixed", "/renamed", "/cached"
+    for path in *(f"{mapping}/{page}" for mapping in mappings for page in ("admin", "ADMIN.json?a")), "/v1/whole/keys", "/v1/bare/keys", "/v2/bare/keys":
+        assert [visit(sites, WWW, path, client) for client in (OFFICE, VISITOR)] == ["200", "502 service_allowlist"], path
+    for path in *(f"{mapping}/staff" for mapping in mappings), "/app/staff.json", "/team/ops", "/v2/whole/users", "/v1/bare/v2/users":
+        assert visit(sites, WWW, path, **ALICE) == "502 login_skipped", path
+    assert visit(sites, WWW, "/admin/error")[:3] == "502"
+    injection = "/page%20HTTP/1.1%0D%0AHost:%20a%0D%0A%0D%0AGET%20/admin"
+    for path in "/loose../admin", "/loose/page", "/v1/bare/%5Chost/keys":
+        assert visit(sites, WWW, path)[:3] in ("400", "502"), path
+    for path, page in (*((f"{mapping}/page?/admin", "web /page") for mapping in mappings), ("/app/a%20b", "web /a%20b"), ("/team/staff", "web /staff"),
+                       ("/v1/admin", "api /admin"), ("/v1/whole/admin", "api /admin"), ("/v1/bare/staff", "api /staff"), ("/v2/bare/admin", "api /admin")):
+        assert proxy.get(WWW, path, X_Forwarded_For=VISITOR, **ALICE).startswith(f"200 {page}"), path
+
+    force(sites.control, site(WWW, "web", route("/v1", "api", strip=True, allow=[LOCAL]), route("/v2", "api")))
+    assert [visit(sites, WWW, path) for path in ("/v2/whole/page", "/v2/bare/page")] == ["200", "502 service_allowlist"]
+    force(sites.control, site(WWW, "web", route("/hooks", login="none"), login=LOGIN))
+    assert [visit(sites, WWW, "/app/page", **ALICE), visit(sites, WWW, "/app/page")] == ["200", "401 login_required"]
+
+    force(sites.control, site(WWW, "web", ADMIN))  # a site with a login refuses a line break earlier
+    for page in injection, "/admin%20HTTP/1.1%0D%0AX:", "/page%3F%0D%0AX:":
+        assert [visit(sites, WWW, mapping + page) for mapping in ("/re", "/service")] == ["502 service_allowlist", "502 guarded_upstream"], page
+
+
 def test_a_site_that_routes_the_path_to_the_service_replaces_the_guards(sites):
     apply(sites.control, site(WWW, "web", ADMIN, route("/api", "api", strip=True, login=LOGIN), route("/v2", "api", strip=True, login=LOGIN)))
     locations = """location /api/ { proxy_pass http://api/; }
