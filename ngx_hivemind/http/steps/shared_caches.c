@@ -2,6 +2,7 @@
 
 #include "ngx_hivemind/http/headers.h"
 #include "ngx_hivemind/http/identity_headers.h"
+#include "ngx_hivemind/http/login_check.h"
 #include "ngx_hivemind/http/notices.h"
 #include "ngx_hivemind/http/site_request.h"
 #include "ngx_hivemind/http/steps/name.h"
@@ -92,7 +93,7 @@ static bool sets_cookie(const ngx_http_request_t *r)
     }
     /* A cache would store the cookie with the page, and give the session to every client. */
     const bool has_public_route = is_stated_public(r);
-    if (has_public_route && !sets_cookie(r)) {
+    if (has_public_route && !(ngx_http_hivemind_find_login_check(r) && sets_cookie(r))) {
         return NGX_OK;
     }
     HM_LOCAL(hm_buf, directives);

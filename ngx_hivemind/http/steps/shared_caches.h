@@ -14,7 +14,7 @@
 [[nodiscard]] bool ngx_http_hivemind_note_passed_allowlist(ngx_http_request_t *r);
 
 /* The step that marks the response of such a request as private, unless its route states otherwise
- * and the response sets no cookie. Returns NGX_ERROR if memory is exhausted. */
+ * and the response sets no cookie behind a login. Returns NGX_ERROR if memory is exhausted. */
 ngx_int_t ngx_http_hivemind_exclude_shared_caches(ngx_http_request_t *r);
 
 #pragma GCC visibility pop

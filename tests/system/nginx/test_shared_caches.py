@@ -104,14 +104,14 @@ def test_only_the_longest_literal_route_keeps_a_public_header():
             assert read_caching(proxy, INTRA, path, **PROXIED, **ALICE) == "private, max-age=86400", path
 
 
-def test_a_restricted_response_with_a_cookie_is_private_despite_its_route():
+def test_a_response_with_a_cookie_behind_a_login_is_private_despite_its_route():
     with Sites() as sites:
         proxy = start_services(sites)
         announce(sites.hosts[0], "renewer", start_application("renewer", handler=RenewingLogin))
         announce(sites.hosts[0], "sticky", start_application("sticky", handler=Cacheable), "--sticky")
-        assets = route("/assets", response_headers={"Cache-Control": STATED})
-        apply(sites.control, site(WIKI, "wiki", assets, login={**LOGIN, "service": "renewer"}), site(STICKY, "sticky", assets, allow=["private"]),
-              site(BLOG, "blog", assets))
+        assets, login = route("/assets", response_headers={"Cache-Control": STATED}), {**LOGIN, "service": "renewer"}
+        apply(sites.control, site(WIKI, "wiki", assets, login=login), site(STICKY, "sticky", assets, login=login),
+              site(INTRA, "intra", assets, allow=["private"]), site(BLOG, "blog", assets))
         for host, path, headers, name in ((WIKI, "/assets/a", {"Cookie": "session=old"}, "session"), (WIKI, "/assets/a?set-cookie=own%3D1", {}, "own"),
                                           (WIKI, "/assets/a?X-Accel-Redirect=/assets/b", {"Cookie": "session=old"}, "session"),
                                           (STICKY, "/assets/a", {}, "hivemind_sticky")):
@@ -119,7 +119,7 @@ def test_a_restricted_response_with_a_cookie_is_private_despite_its_route():
             cookie = proxy.headers["Set-Cookie"].split(";")[0]
             assert cookie.startswith(f"{name}=")
             assert read_caching(proxy, host, "/assets/a", Cookie=cookie, **PROXIED) == STATED, (host, path)
-        assert read_caching(proxy, BLOG, "/assets/a?Set-Cookie=own%3D1", **PROXIED) == STATED
+        assert [read_caching(proxy, host, "/assets/a?Set-Cookie=own%3D1", **PROXIED) for host in (INTRA, BLOG)] == [STATED] * 2
         assert "shared_caches" not in (proxy.dir / "log").read_text()  # the site has the notice's route already
 
 
