@@ -545,7 +545,7 @@ static bool check_deliveries(struct matrix *matrix, struct hm_message message)
     return true;
 }
 
-#define CELLS_PER_RECEIVER (ACTOR_COUNT * SITUATION_COUNT * 2)
+#define CELLS_PER_RECEIVER (2u * ACTOR_COUNT * SITUATION_COUNT)
 
 /* Returns false if the combination does not exist. A lite client has neither a stream nor a node
  * key. */

@@ -37,7 +37,7 @@ static void send_key_request(struct running *running, enum hm_dns_key_action act
                              const char *name)
 {
     struct hm_buf body = {0};
-    struct hm_dns_key_request request = {.action = action, .name = hm_bytes_of_text(name)};
+    struct hm_dns_key_request request = {.action = (uint8_t)action, .name = hm_bytes_of_text(name)};
     request.secret = hm_bytes_of_text(action == HM_DNS_KEY_ADD ? SECRET : "");
     hm_dns_key_request_write(&request, &body);
     send_role_request(running, HM_DNS_REQUEST_KEY, &body);

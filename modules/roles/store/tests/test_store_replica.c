@@ -220,7 +220,9 @@ TEST(test_forged_changes_are_bounded)
                                      .rows_count = 1};
         for (uint32_t i = 0; i < row.cells_count; i++) {
             char *name = hm_arena_alloc(&arena, 16, 1);
-            snprintf(name, 16, i ? "\"%u%05u\"" : "", (unsigned)round, i);
+            if (i > 0) {
+                snprintf(name, 16, "\"%u%05u\"", (unsigned)round, i);
+            }
             row.cells[i] = (struct hm_store_cell){.name = hm_bytes_of_text(name),
                                                   .value = hm_bytes_of_text("1"),
                                                   .row = 2,

@@ -151,12 +151,12 @@ static inline void world_fini(struct world *world)
 }
 
 /* Runs the loop until the condition is true. */
-#define UNTIL(world, claim)                      \
-    while (!(claim)) {                           \
-        uv_run(&(world)->loop, UV_RUN_ONCE);     \
-        if ((world)->late) {                     \
-            fail_msg("waited in vain: " #claim); \
-        }                                        \
+#define UNTIL(world, claim)                         \
+    while (!(claim)) {                              \
+        uv_run(&(world)->loop, UV_RUN_ONCE);        \
+        if ((world)->late) {                        \
+            fail_msg("waited in vain: %s", #claim); \
+        }                                           \
     }
 
 /* Sends to any node at an address. */

@@ -254,7 +254,7 @@ TEST(a_restore_releases_the_names_that_release_1_3_has_granted_to_internal_insta
 
 TEST(a_rule_tag_of_release_1_3_claims_only_declared_names)
 {
-    static const char *const tags[] = {"route=/a=b", "redirect=" WWW, "allow=10.0.0.1"};
+    static const char *const tags[] = {"route=/a=b", ("redirect=" WWW), "allow=10.0.0.1"};
     HM_LOCAL(world, world);
     begin_with_previews(&world);
     declare(&world, "*." PREVIEW, "shop", "private");
