@@ -543,5 +543,12 @@ struct hm_site_effect *hm_compared_sites_report(struct hm_compared_sites *sites,
                                 .path = path,
                                 .before = hm_compared_sites_locate(sites, name, HM_BEFORE, path),
                                 .after = hm_compared_sites_locate(sites, name, HM_AFTER, path)};
-    return &effects->items[effects->count - 1];
+    struct hm_site_effect *effect = &effects->items[effects->count - 1];
+    if (kind == HM_SITE_EFFECT_CHANGED && effect->before.rules) {
+        hm_compared_sites_apply_guards(sites, HM_BEFORE, &effect->before);
+    }
+    if ((kind == HM_SITE_EFFECT_CHANGED || kind == HM_SITE_EFFECT_OPENED) && effect->after.rules) {
+        hm_compared_sites_apply_guards(sites, HM_AFTER, &effect->after);
+    }
+    return effect;
 }

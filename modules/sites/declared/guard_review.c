@@ -1,5 +1,6 @@
 #include "modules/sites/declared/guard_review.h"
 
+#include "core/conf/networks.h"
 #include "core/programs/hivemind/output/json.h"
 #include "core/state/sites/declared_guards.h"
 #include "modules/sites/files/site_file.h"
@@ -18,11 +19,13 @@ struct review {
     size_t closed_count;
     size_t opened_count;
     size_t changed_count;
+    size_t private_count;
 };
 
 struct guard_change {
     struct hm_bytes before;
     struct hm_bytes after;
+    const char *cause;
 };
 
 static void add_effect(struct review *review, const char *kind, const char *severity,
@@ -34,29 +37,53 @@ static void add_effect(struct review *review, const char *kind, const char *seve
                                     "message", hm_json_text(message)));
 }
 
-/* `was_guarded`: no wildcard has covered the name before the change. */
-static void review_closing(struct review *review, struct hm_bytes name,
-                           const struct hm_name *service, bool was_guarded)
+/* `old` has the rules of the name before the change, and `guards` apply afterward. */
+static bool closes_name(struct review *review, const struct hm_name_rules *old,
+                        struct hm_bytes guards)
 {
+    if (!hm_guards_close_name(guards, old->site.name)) {
+        return false;
+    }
+    if (old->traits & HM_SITE_DECLARED) {
+        return hm_guards_close_all_paths(guards, old->site.allow);
+    }
+    return old->source.size ||
+           !hm_guards_close_name(
+               hm_guard_cache_find(&review->old_guards, review->before, &old->site.service),
+               old->site.name);
+}
+
+static void review_closing(struct review *review, const struct hm_name_rules *old,
+                           const struct hm_name *service)
+{
+    const struct hm_bytes name = old->site.name;
     const struct hm_bytes guards =
         hm_guard_cache_find(&review->new_guards, &review->preview->records, service);
-    if (review->closed_count == EFFECTS_MAX || !hm_guards_close_name(guards, name) ||
-        (was_guarded &&
-         hm_guards_close_name(hm_guard_cache_find(&review->old_guards, review->before, service),
-                              name))) {
+    if (review->closed_count == EFFECTS_MAX || !closes_name(review, old, guards)) {
         return;
     }
     HM_LOCAL(hm_buf, allow);
     HM_LOCAL(hm_buf, message);
     hm_guards_find_clients(guards, hm_bytes_of_text("/"), &allow);
+    bool was_declared = old->traits & HM_SITE_DECLARED;
     hm_buf_printf(&message,
-                  "%.*s is not declared, so the restrictions of the service %s would close all of "
-                  "its paths (allow %.*s). To keep the name open, and publish every page of the "
-                  "service, declare this site too, with --force if the service has restricted "
-                  "routes: - {name: \"%.*s\", service: %s, allow: any, "
-                  "login: none}",
-                  HM_TEXT(name), service->text, HM_TEXT(hm_site_spell_allow(hm_buf_view(&allow))),
-                  HM_TEXT(name), service->text);
+                  "%.*s %s, so the restrictions of the service %s would close all of "
+                  "its paths (allow %.*s). ",
+                  HM_TEXT(name),
+                  was_declared ? "loses its declaration while an instance lists it with --vhost"
+                               : "is not declared",
+                  service->text, HM_TEXT(hm_site_spell_allow(hm_buf_view(&allow))));
+    if (was_declared) {
+        hm_buf_append_text(&message, "To keep the name open, keep its declaration. To end the "
+                                     "name, first withdraw those instances, or announce them "
+                                     "without the name");
+    } else {
+        hm_buf_printf(&message,
+                      "To keep the name open, and publish every page of the service, declare this "
+                      "site too, with --force if the service has restricted routes: - {name: "
+                      "\"%.*s\", service: %s, allow: any, login: none}",
+                      HM_TEXT(name), service->text);
+    }
     add_effect(review, "outage", HM_SITE_SEVERITY_FORCE, name, hm_bytes_of_text("/"),
                hm_buf_view(&message));
     review->closed_count++;
@@ -78,9 +105,10 @@ static void report_difference(struct review *review, struct hm_bytes name, struc
         }
         hm_buf_printf(&message,
                       "%.*s%.*s (allow %.*s) admits %s clients than before (allow %.*s), because "
-                      "the guards of its service change",
+                      "%s",
                       HM_TEXT(name), HM_TEXT(page.prefix), HM_TEXT(hm_site_spell_allow(new)),
-                      wants_opening ? "more" : "fewer", HM_TEXT(hm_site_spell_allow(old)));
+                      wants_opening ? "more" : "fewer", HM_TEXT(hm_site_spell_allow(old)),
+                      change.cause);
         add_effect(review, wants_opening ? "opened" : "changed",
                    wants_opening ? HM_SITE_SEVERITY_WARNING : HM_SITE_SEVERITY_INFO, name,
                    page.prefix, hm_buf_view(&message));
@@ -94,7 +122,8 @@ static void review_difference(struct review *review, struct hm_bytes name,
 {
     const struct guard_change change = {
         hm_guard_cache_find(&review->old_guards, review->before, service),
-        hm_guard_cache_find(&review->new_guards, &review->preview->records, service)};
+        hm_guard_cache_find(&review->new_guards, &review->preview->records, service),
+        "the guards of its service change"};
     if (hm_bytes_equal(change.before, change.after) || review->changed_count++ >= EFFECTS_MAX) {
         return;
     }
@@ -103,6 +132,34 @@ static void review_difference(struct review *review, struct hm_bytes name,
     hm_buf_append(&pages, change.after.data, change.after.size);
     report_difference(review, name, hm_buf_view(&pages), change, true);
     report_difference(review, name, hm_buf_view(&pages), change, false);
+}
+
+/* For a name that loses the rules `old`, of its own declaration or of a wildcard. */
+static void review_lost_rules(struct review *review, const struct hm_name_rules *old,
+                              const struct hm_name *service)
+{
+    const struct hm_bytes name = old->site.name;
+    const struct hm_bytes guards =
+        hm_guard_cache_find(&review->new_guards, &review->preview->records, service);
+    if (guards.size && review->changed_count++ < EFFECTS_MAX) {
+        HM_LOCAL(hm_buf, restrictions);
+        hm_guards_write(&old->site, 1, &old->site.service, &restrictions);
+        const struct guard_change change = {hm_buf_view(&restrictions), guards,
+                                            "the name gets the guards of its service"};
+        report_difference(review, name, guards, change, false);
+    }
+    if (hm_networks_is_private_name(name) &&
+        !hm_site_allow_includes(hm_bytes_of_text("private"), old->site.allow) &&
+        review->private_count++ < EFFECTS_MAX) {
+        HM_LOCAL(hm_buf, message);
+        hm_buf_printf(&message,
+                      "%.*s is a private name and loses the rules of its declaration, so an nginx "
+                      "with a private address then refuses its public peers. To admit them, keep "
+                      "the declaration of %.*s",
+                      HM_TEXT(name), HM_TEXT(old->source));
+        add_effect(review, "changed", HM_SITE_SEVERITY_WARNING, name, hm_bytes_of_text("/"),
+                   hm_buf_view(&message));
+    }
 }
 
 /* Returns true if the site offers the guard's page to further clients, without a login. */
@@ -146,20 +203,25 @@ static void review_name(struct review *review, struct hm_bytes name)
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_records *after = &review->preview->records;
-    const struct hm_name service = hm_site_owner_of(review->before, name);
-    const struct hm_name successor = hm_site_owner_of(after, name);
-    if (!hm_name_equal_nocase(&service, &successor) ||
-        hm_records_of(&review->preview->ended, HM_SCOPE_VHOSTS, name)) {
+    const struct hm_name owner = hm_site_owner_of(review->before, name);
+    const struct hm_name service = hm_site_owner_of(after, name);
+    /* A deleted name passes to any service that lists it, and otherwise ends. */
+    bool remains = hm_site_is_declared(review->before, name)
+                       ? hm_records_of(after, HM_SCOPE_VHOSTS, name) != nullptr
+                       : hm_name_equal_nocase(&owner, &service);
+    if (!remains || hm_records_of(&review->preview->ended, HM_SCOPE_VHOSTS, name)) {
         return;
     }
-    bool was_guarded = hm_site_rules_of(review->before, name, &service, &arena).source.size == 0;
+    const struct hm_name_rules old = hm_site_rules_of(review->before, name, &owner, &arena);
     const struct hm_name_rules rules = hm_site_rules_of(after, name, &service, &arena);
     if (rules.source.size == 0) {
-        review_closing(review, name, &service, was_guarded);
-    }
-    if (was_guarded && rules.source.size == 0) {
-        review_difference(review, name, &service);
-    } else if (was_guarded) {
+        review_closing(review, &old, &service);
+        if (old.source.size) {
+            review_lost_rules(review, &old, &service);
+        } else {
+            review_difference(review, name, &service);
+        }
+    } else if (old.source.size == 0) {
         review_opening(review, &rules, &service);
     }
 }
@@ -171,7 +233,7 @@ void hm_guard_review(const struct hm_records *before, const struct hm_site_previ
     const struct hm_range grants = hm_records_range(before, HM_SCOPE_VHOSTS);
     for (size_t i = grants.first; i < grants.end; i++) {
         const struct hm_bytes name = before->items[i]->key;
-        if (!hm_site_is_declared(before, name)) {
+        if (!hm_site_is_declared(before, name) || !hm_site_is_declared(&preview->records, name)) {
             review_name(&review, name);
         }
     }

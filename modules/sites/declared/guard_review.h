@@ -6,7 +6,8 @@
 
 #include <jansson.h>
 
-/* Appends the effects for the names whose guards change or end to a JSON array, up to a limit.
- * Closing all paths of a name requires --force. `preview` is an accepted change of `before`. */
+/* Appends the effects for the names whose guards begin, change or end to a JSON array, up to a
+ * limit. Closing all paths of a name requires --force. `preview` is an accepted change of
+ * `before`. */
 void hm_guard_review(const struct hm_records *before, const struct hm_site_preview *preview,
                      json_t *effects);

@@ -208,7 +208,10 @@ static void compare_path(struct hm_compared_sites *sites, const struct hm_compar
         return;
     }
     const struct hm_site_location before = hm_compared_sites_locate(sites, name, HM_BEFORE, path);
-    const struct hm_site_location after = hm_compared_sites_locate(sites, name, HM_AFTER, path);
+    struct hm_site_location after = hm_compared_sites_locate(sites, name, HM_AFTER, path);
+    if (before.rules->source.size) { /* hm_guard_review compares guards with guards */
+        hm_compared_sites_apply_guards(sites, HM_AFTER, &after);
+    }
     bool opens = !hm_compared_sites_includes(sites, &before, &after);
     if (opens || !has_same_backend(&before, &after) ||
         !hm_compared_sites_includes(sites, &after, &before)) {

@@ -5,7 +5,7 @@ import typing
 from model_balancing import Pool
 from model_names import DOMAINS, GUEST, INTERNET, LOGIN_SERVICE, OFFICE, WILDCARD, domain_of, matching_sites
 from model_routing import (Router, backend_path, canonical_spelling, find_entry, find_option, find_redirect, find_route, find_service,
-                           guarding_routes, has_prefix, is_closed_by_guards, is_on_allowlists, needed_logins, route_allowlists)
+                           find_guards, guarding_routes, has_prefix, is_closed_by_guards, is_on_allowlists, needed_logins, route_allowlists)
 from model_rules import NOBODY, Registration, get_option, login_of
 
 # Any two different allowlists of the test differ in one of these addresses.
@@ -121,9 +121,17 @@ def is_outage(before, after):
 
 
 def closes_undeclared_name(before, after):
-    """Whether the guards newly close all paths of a name that was not declared."""
-    return any(is_closed_by_guards(after.committed, site) and not is_closed_by_guards(before.committed, site)
-               for site in before.committed.undeclared(before.committed.owners) if after.committed.owners.get(site) == before.committed.owners[site])
+    """Whether the guards newly close all paths of a name that is not declared afterward."""
+    old, new = before.committed, after.committed
+
+    def was_open(site):
+        if site not in old.declared:
+            return new.owners[site] == old.owners[site] and not is_closed_by_guards(old, site)
+        allowlist = old.rules_of(old.redirect_target(site) or site).allowlist
+        clients = [address for address in ADDRESSES if is_on_allowlists(address, [allowlist])]
+        return not any(all(any(is_on_allowlists(address, offer) for offer in offers) for address in clients) for offers in find_guards(new, site).values())
+
+    return any(site in old.owners and is_closed_by_guards(new, site) and was_open(site) for site in new.undeclared(new.owners))
 
 
 def is_renamed(before, after, old):

@@ -265,3 +265,34 @@ def test_doctor_counts_a_request_that_has_just_been_refused(sites):
     for count in range(1, 6):
         assert visit(sites, PREVIEW, "/admin") == "403 guarded_name"
         assert list(list_notices(sites)) == [("guarded_name", PREVIEW, count)]
+
+
+def test_ending_a_declaration_needs_force_if_the_guards_then_close_the_name(sites):
+    control, staff = sites.control, site(STAFF, "web", allow=["private"])
+    start_preview(sites)
+    force(control, staff, site(PREVIEW, "web"), site(WWW, "web"))
+    assert control.cli("site delete", WWW).returncode == 0, "no instance lists the name"
+    for done in (control.cli("site delete", PREVIEW), control.cli("site delete", PREVIEW, "--dry-run"),
+                 try_apply(control, staff, options=["--prune", "--yes"])):
+        assert done.returncode == 1 and f"{PREVIEW} loses its declaration" in done.stderr, done
+        assert "allow any) => web / (1 instance, allow private)" in done.stdout, done
+    assert visit(sites, PREVIEW) == "200"
+    assert control.cli("site delete", PREVIEW, "--force").returncode == 0 and visit(sites, PREVIEW) == "403 guarded_name"
+
+    force(control, site(WWW, "web", login=LOGIN, redirects=[PREVIEW]))
+    done = try_apply(control, site(WWW, "web", login=LOGIN))
+    assert done.returncode == 1 and f"{PREVIEW} loses its declaration" in done.stderr, done
+    force(control, site(WWW, "web", login=LOGIN), {**staff, "redirects": [PREVIEW]})
+    apply(control, staff)  # the redirect has admitted no further clients
+
+
+def test_a_deletion_names_the_clients_that_an_open_name_loses(sites):
+    private = "photos.corp.internal"
+    start_preview(sites)
+    start_preview(sites, "api", private)
+    force(sites.control, site(WWW, "web", ADMIN), site(PREVIEW, "web"), site(private, "api"))
+    done = sites.control.cli("site delete", PREVIEW)
+    assert done.returncode == 0 and f"{PREVIEW}/admin (allow {LOCAL},{OFFICE}) admits fewer clients" in done.stdout, done
+    assert "public peers" not in done.stdout
+    done = sites.control.cli("site delete", private)
+    assert done.returncode == 0 and f"warning: {private} is a private name" in done.stdout and "refuses its public peers" in done.stdout, done
