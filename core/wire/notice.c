@@ -6,14 +6,16 @@
 #include <string.h>
 
 /* For the rules that a declaration of the name replaces. */
-#define DECLARATION_REMEDY                                                                    \
-    "declare the name with the rules that it needs, and repeat the restricted routes of the " \
-    "service's other sites. "                                                                 \
-    "Or else apply this site, which requires --force if the service has such routes"
+#define DECLARATION_REMEDY                                                                        \
+    "to keep a preview on its own instances, declare a wildcard above its name (see `hivemind "   \
+    "help declared-sites`). Declare any other name with the rules that it needs, and repeat the " \
+    "restricted routes of the service's other sites. Or else apply this site, which requires "    \
+    "--force if the service has such routes"
 #define DECLARATION_TEMPLATE "{name: NAME, service: SERVICE, allow: any, login: none}"
-#define DECLARATION_OPENS                                                                  \
-    "this site publishes every page of SERVICE, including the pages that its other sites " \
-    "restrict, and so also lifts the guards of its other names"
+#define DECLARATION_OPENS                                                                          \
+    "all instances of SERVICE without --vhost also serve a declared name. This site publishes "    \
+    "every page of SERVICE, including the pages that its other sites restrict, and so also lifts " \
+    "the guards of its other names"
 
 /* docs/reference/notices.md lists the rules. */
 const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {

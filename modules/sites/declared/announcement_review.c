@@ -60,7 +60,9 @@ static void review_names(const struct hm_view *view, const struct hm_service *in
             hm_buf_printf(out,
                           "%.*s is not declared, so the restrictions of the service %s apply to "
                           "all of its paths. To admit other clients, declare the name in the site "
-                          "file\n",
+                          "file; all instances without --vhost then also serve the name. To keep a "
+                          "preview on its own instances, declare a wildcard above its name instead "
+                          "(see `hivemind help declared-sites`)\n",
                           HM_TEXT(name), instance->name.text);
         }
     }

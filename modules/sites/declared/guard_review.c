@@ -79,7 +79,10 @@ static void review_closing(struct review *review, const struct hm_name_rules *ol
                                      "without the name");
     } else {
         hm_buf_printf(&message,
-                      "To keep the name open, and publish every page of the service, declare this "
+                      "To keep a preview open on its own instances, declare a wildcard above its "
+                      "name (see `hivemind help declared-sites`). "
+                      "To keep another name open, publish every page of the service, and let all "
+                      "instances without --vhost serve the name, declare this "
                       "site too, with --force if the service has restricted routes: - {name: "
                       "\"%.*s\", service: %s, allow: any, login: none}",
                       HM_TEXT(name), service->text);

@@ -150,6 +150,34 @@ static void visit_instances(const void *ctx, const struct hm_name *service,
     hm_module_instances(ctx, service, pass_instance, &(struct instance_listener){visitor, context});
 }
 
+/* Returns true if an announced name becomes a site of its service, and so gets further instances
+ * (rule 2). */
+static bool adds_instances(const struct hm_site_effect *effect)
+{
+    const struct hm_site_location *before = &effect->before, *after = &effect->after;
+    return effect->kind == HM_SITE_EFFECT_CHANGED && hm_text_is(effect->path, "/") &&
+           before->instances.count > 0 && after->instances.count > before->instances.count &&
+           !(before->rules->traits & HM_SITE_DECLARED) && after->rules->traits & HM_SITE_DECLARED &&
+           hm_name_equal_nocase(before->path.service, after->path.service);
+}
+
+static void warn_of_added_instances(const struct hm_site_effects *effects, json_t *warnings)
+{
+    size_t count = 0;
+    HM_EACH(effects->items, effects->count, effect) {
+        if (adds_instances(effect) && count++ < HM_SITE_FINDINGS_MAX) {
+            json_array_append_new(
+                warnings,
+                json_sprintf("%.*s gets %zu instances instead of %zu, because all instances of %s "
+                             "without --vhost also serve a declared name. To keep a preview on its "
+                             "own instances, declare a wildcard above its name instead (see "
+                             "`hivemind help declared-sites`)",
+                             HM_TEXT(effect->name), effect->after.instances.count,
+                             effect->before.instances.count, effect->after.path.service->text));
+        }
+    }
+}
+
 static json_t *describe_refusal(enum hm_status status, struct hm_bytes reason, json_int_t change)
 {
     return json_pack("{s:i, s:o, s:I}", "status", (int)status, "reason", hm_json_text(reason),
@@ -182,6 +210,7 @@ static json_t *review_request(const struct hm_module_ctx *ctx,
                      &(struct hm_instance_source){visit_instances, ctx}, &effects);
     json_t *list = hm_site_effects_to_json(&effects);
     json_t *warnings = warn_of_static_records(ctx, batch);
+    warn_of_added_instances(&effects, warnings);
     hm_login_support_review(ctx, batch, list, warnings);
     hm_guard_review(hm_module_records(ctx), &preview, list);
     const struct hm_view *view = hm_state_view(hm_module_state_machine(ctx));

@@ -296,3 +296,22 @@ def test_a_deletion_names_the_clients_that_an_open_name_loses(sites):
     assert "public peers" not in done.stdout
     done = sites.control.cli("site delete", private)
     assert done.returncode == 0 and f"warning: {private} is a private name" in done.stdout and "refuses its public peers" in done.stdout, done
+
+
+def test_a_wildcard_keeps_a_preview_on_its_own_instances_and_a_declaration_warns(sites):
+    control, name = sites.control, "7.pr.example.com"
+    start_preview(sites, name=name)
+    staff = site(STAFF, "web", login=LOGIN)
+    error = try_apply(control, staff).stderr
+    force(control, staff)
+    notice = until("the name has a notice", lambda: list_notices(sites).get(("guarded_name", name, 0)))
+    for advice in error, start_preview(sites, name=PREVIEW).stderr, notice["remedy"] + notice["opens"]:
+        assert "declare a wildcard above its name" in advice and "without --vhost" in advice, advice
+
+    done = try_apply(control, site(name, "web", login="none"), options=["--dry-run"])
+    assert done.returncode == 0 and f"warning: {name} gets 2 instances instead of 1" in done.stdout, done
+    assert "instances instead of" not in try_apply(control, site(WWW, "web", login=LOGIN), options=["--dry-run"]).stdout
+    done = try_apply(control, site(PREVIEWS, "previews", allow=[LOCAL, OFFICE]))
+    assert done.returncode == 0 and "instances instead of" not in done.stdout, done
+    assert {sites.proxies[0].get(name, X_Forwarded_For=OFFICE)[:11] for _ in range(10)} == {"200 preview"}
+    assert visit(sites, PREVIEW) == "403 guarded_name"
