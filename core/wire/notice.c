@@ -25,7 +25,8 @@ const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
             .role = "http",
             .log_level = HM_LOG_WARN,
             .effect = "the node refused to serve dataset rows, because it has no API tokens",
-            .remedy = "set http.tokens to a file with this line, and restart the node",
+            .remedy = "set http.tokens to a file with this line, and restart the node. The file "
+                      "must have mode 0600, and belong to the user that runs the node",
             .template = "* read",
             .opens = "every local user of that machine can then read all rows. To admit only "
                      "one application, give it a token instead (see `hivemind help http-api`)",

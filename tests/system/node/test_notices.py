@@ -107,6 +107,7 @@ def test_doctor_collects_the_notices_of_all_nodes():
         path = "/store/a/%3Breboot%27%24%28x%29"
         assert (notice["rule"], notice["site"], notice["template"]) == ("dataset_rows", None, "* read")
         assert notice["unverified"] == {"peer": "127.0.0.1", "path": path}
+        assert "mode 0600" in notice["remedy"] and "user that runs the node" in notice["remedy"]
         assert "notices" in report["passed"]
         text = run_doctor(control).stdout
         assert text.count("notice: dataset_rows: ") == 1 and "\n    * read\n" in text and "on h1: 31 times" in text, text
