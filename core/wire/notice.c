@@ -66,7 +66,7 @@ const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
             .log_level = HM_LOG_ERROR,
             .effect = "nginx refused a file such as /admin.css to a page of the site, because the "
                       "allowlist or the login of /admin also covers that prefix with a suffix",
-            .remedy = "if the file is public, add this route to the site",
+            .remedy = "check that the file is public, and add this route to the site",
             .template = "{prefix: FILE, service: SERVICE, allow: any, login: none}",
             .opens = "every client that the site's own allowlist admits can then request FILE "
                      "without a login. Rails and similar frameworks serve the restricted page "
@@ -95,7 +95,8 @@ const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
                 "an instance of this service counts as closed, because a container of another "
                 "service has taken its port. If the service has ended, run `hivemind withdraw "
                 "SERVICE PORT` on that machine",
-            .remedy = "announce the service again on that machine, with its previous options",
+            .remedy = "if both services are one application, announce the service again on that "
+                      "machine, with its previous options",
             .template = "hivemind announce SERVICE PORT",
             .opens = "the service's clients then reach the container's application, without the "
                      "allowlists and logins of the container's own sites",

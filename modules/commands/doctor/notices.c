@@ -95,6 +95,13 @@ static void print_occurrence(const struct hm_notice *notice, const struct hm_nam
     }
 }
 
+static const char *introduce_remedy(const struct hm_notice_rule_row *row)
+{
+    bool has_requests = row != &hm_notice_rules[HM_NOTICE_LOST_PORT] &&
+                        row != &hm_notice_rules[HM_NOTICE_SAVED_ADDRESSES];
+    return has_requests ? "Remedy, if these requests are legitimate" : "Remedy";
+}
+
 void hm_doctor_print_notices(const struct hm_doctor *doctor)
 {
     HM_EACH(hm_notice_rules, HM_NOTICE_RULE_COUNT, row) {
@@ -111,8 +118,8 @@ void hm_doctor_print_notices(const struct hm_doctor *doctor)
             print_occurrence(&cursor.notice, &cursor.report.node);
         }
         if (has_heading) {
-            printf("  If these requests are legitimate, %s:\n    %s\n  Caution: %s.\n\n",
-                   row->remedy, row->template, row->opens);
+            printf("  %s: %s:\n    %s\n  Caution: %s.\n\n", introduce_remedy(row), row->remedy,
+                   row->template, row->opens);
         }
     }
 }

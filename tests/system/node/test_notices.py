@@ -111,6 +111,7 @@ def test_doctor_collects_the_notices_of_all_nodes():
         assert "notices" in report["passed"]
         text = run_doctor(control).stdout
         assert text.count("notice: dataset_rows: ") == 1 and "\n    * read\n" in text and "on h1: 31 times" in text, text
+        assert "Remedy, if these requests are legitimate: set http.tokens" in text, text
         assert f'(unverified): peer 127.0.0.1, path "{path}"' in text, text
         assert node.log.read_text().count("rule=dataset_rows") == 1
 

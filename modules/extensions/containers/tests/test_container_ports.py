@@ -87,6 +87,8 @@ def test_the_notice_and_the_closed_instance_outlast_a_reload_and_a_restart(machi
     machine.run_wiki()
     machine.expect(shop="closed")
     assert machine.list_notices() == notices and machine.node.logged("rule=lost_port")
+    report = hivemind("doctor", "-c", machine.node.file, timeout=60).stdout
+    assert "Remedy: if both services are one application" in report and "requests are legitimate" not in report, report
     machine.node.file.write_text(machine.node.text + "services: [{name: reloaded, port: 1}]\n")
     machine.node.signal(signal.SIGHUP)
     until("the node has reloaded", lambda: machine.condition("reloaded"))
