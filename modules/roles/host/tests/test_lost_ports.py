@@ -90,7 +90,8 @@ def test_a_public_service_cannot_quietly_take_the_port_of_a_restricted_service(m
     until("the port is open", lambda: machine.node.json("services", "wiki")[0]["health"] == "passing")
     listener.close()
     machine.await_closed("wiki")
-    assert "wiki is still registered there" in machine.announce("shop", code=1)
+    error = machine.announce("shop", code=1)
+    assert "wiki is still registered there" in error and "withdraw wiki" in error and "withdraw shop" not in error, error
 
 
 def test_the_first_listener_counts_if_the_announcement_precedes_the_application(machine):

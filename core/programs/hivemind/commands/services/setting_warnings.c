@@ -128,7 +128,9 @@ static bool report_lost_port(struct hm_client *client, const struct hm_announce 
     hm_review_request(client, "host", HM_LOST_PORT_REQUEST, hm_buf_view(&body), &old);
     if (old.size) {
         hm_print_error("port %u has changed hands: %.*s is still registered there, but the "
-                       "application that it was announced for has stopped or restarted. Run "
+                       "application that it was announced for has stopped or restarted. One "
+                       "service on this port offers pages that another restricts, so its clients "
+                       "bypass that allowlist or login. Run "
                        "`hivemind withdraw %.*s %u`, or announce %.*s again if both services are "
                        "one application. The announcement of %s remains in effect",
                        announce->port, HM_TEXT(old), HM_TEXT(old), announce->port, HM_TEXT(old),
@@ -155,8 +157,11 @@ bool hm_shared_port_is_leaking(struct hm_client *client, const struct hm_announc
     HM_LOCAL(hm_buf, warnings);
     hm_buf_printf(&body, "%s %u %llu", other->host.text, announce->port, (unsigned long long)index);
     hm_review_request(client, "control", HM_SHARED_PORTS_REQUEST, hm_buf_view(&body), &warnings);
+    if (warnings.size && report_lost_port(client, announce)) {
+        return true; /* the warnings can advise withdrawing the service that now has the port */
+    }
     hm_review_print_warnings(hm_buf_view(&warnings));
-    return warnings.size && report_lost_port(client, announce);
+    return false;
 }
 
 /* Appends the instance that a review examines to the first line of its body. */
