@@ -1,5 +1,6 @@
 /* `hivemind site`: applies, exports, lists and deletes declared sites. */
 #include "core/base/utf8.h"
+#include "core/conf/networks.h"
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
 #include "core/programs/hivemind/framework/reviews.h"
@@ -386,6 +387,26 @@ static void warn_of_unenforced_guards(struct hm_client *client)
     }
 }
 
+static bool refuses_public_peers(const struct hm_site_inventory *inventory,
+                                 const struct hm_listed_site *entry)
+{
+    HM_LOCAL(hm_arena, arena);
+    return hm_networks_is_private_name(entry->site.name) &&
+           hm_site_inventory_rules(inventory, entry, &arena).source.size == 0;
+}
+
+static void explain_private_names(const struct hm_site_inventory *inventory)
+{
+    const struct hm_listed_site *example = HM_FIND(inventory->entries, inventory->count, entry,
+                                                   refuses_public_peers(inventory, entry));
+    if (example) {
+        hm_print_error("note: even with ALLOW any, an nginx with a private address refuses the "
+                       "public peers of an undeclared private name, such as %.*s. See \"Private "
+                       "names\" in `hivemind help sites`",
+                       HM_TEXT(example->site.name));
+    }
+}
+
 static int run_list(struct hm_cli *cli)
 {
     static const char *const headings[] = {"SITE", "SERVICE", "RULES FROM", "ALLOW", NULL};
@@ -413,6 +434,7 @@ static int run_list(struct hm_cli *cli)
     HM_EACH(inventory->entries, inventory->count, entry) {
         shows_guards |= add_rows(cli, inventory, entry, shows_options);
     }
+    explain_private_names(inventory);
     if (shows_guards) {
         warn_of_unenforced_guards(&cli->invocation->client);
     }

@@ -315,3 +315,12 @@ def test_a_wildcard_keeps_a_preview_on_its_own_instances_and_a_declaration_warns
     assert done.returncode == 0 and "instances instead of" not in done.stdout, done
     assert {sites.proxies[0].get(name, X_Forwarded_For=OFFICE)[:11] for _ in range(10)} == {"200 preview"}
     assert visit(sites, PREVIEW) == "403 guarded_name"
+
+
+def test_the_list_says_that_an_undeclared_private_name_refuses_public_peers(sites):
+    private = "photos.corp.internal"
+    start_preview(sites)
+    start_preview(sites, "api", private)
+    assert f"refuses the public peers of an undeclared private name, such as {private}" in sites.control.cli("site list").stderr
+    apply(sites.control, site(private, "api"))
+    assert "public peers" not in sites.control.cli("site list").stderr
