@@ -152,6 +152,22 @@ const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
             .template = DECLARATION_TEMPLATE,
             .opens = DECLARATION_OPENS,
         },
+    [HM_NOTICE_SENT_PATH] =
+        {
+            .code = "sent_path",
+            .role = "nginx",
+            .log_level = HM_LOG_ERROR,
+            .effect = "nginx returned status 502, because the site's rules refuse the path that "
+                      "proxy_pass sends in place of the client's path",
+            .remedy = "if that path begins with //, end the location with a slash, as in "
+                      "`location /v1/`. If proxy_pass has a variable such as $1, or if clients "
+                      "should sign in, change the path with `rewrite` instead. If the page is "
+                      "public, add this route for the sent path to the site",
+            .template = "{prefix: SENT_PREFIX, service: SERVICE, allow: any, login: none}",
+            .opens = "every client that the site's own allowlist admits can then request "
+                     "everything below SENT_PREFIX without a login, also directly, and even if "
+                     "the location is internal",
+        },
 };
 
 static bool is_harmless(uint8_t byte)

@@ -3,11 +3,12 @@
 #include "ngx_hivemind/process/shared_memory.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 
+/* A notice has the path that its remedy needs. */
 static struct hm_notice make_notice(const ngx_http_request_t *r, enum hm_notice_rule rule,
                                     struct hm_bytes site, struct hm_addr peer)
 {
-    return hm_notice_make(rule, site, peer,
-                          (struct hm_bytes){r->unparsed_uri.data, r->unparsed_uri.len});
+    const ngx_str_t uri = rule == HM_NOTICE_SENT_PATH ? r->upstream->uri : r->unparsed_uri;
+    return hm_notice_make(rule, site, peer, (struct hm_bytes){uri.data, uri.len});
 }
 
 bool ngx_http_hivemind_raise_site_notice(const ngx_http_request_t *r, enum hm_notice_rule rule,

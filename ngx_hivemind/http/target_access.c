@@ -3,6 +3,7 @@
 #include "ngx_hivemind/common/attempts.h"
 #include "ngx_hivemind/common/site_lookup.h"
 #include "ngx_hivemind/http/login_check.h"
+#include "ngx_hivemind/http/notices.h"
 #include "ngx_hivemind/http/sent_path.h"
 #include "ngx_hivemind/http/site_request.h"
 #include "ngx_hivemind/http/steps/guards.h"
@@ -23,6 +24,29 @@ static const struct hm_site *site_of_route(const ngx_http_request_t *r,
     return route && hm_name_equal(&route->service, &peer->target.service) ? site : NULL;
 }
 
+/* `status` is that of the access steps, which have logged the rule of their own refusal. */
+static void report_sent_path(const ngx_http_request_t *r, const struct hm_site *site,
+                             ngx_int_t status)
+{
+    if (status == NGX_OK) {
+        ngx_log_error(
+            NGX_LOG_ERR, r->connection->log, 0,
+            "hivemind: \"proxy_pass\" sends a path of \"%*s\" whose login the request has "
+            "not passed. If clients should sign in, change the path with \"rewrite\" "
+            "instead. If the page is public, add a route with `login: none` for the sent "
+            "path, which clients can then also request directly",
+            site->name_size, site->name);
+    } else if (status == NGX_HTTP_BAD_REQUEST &&
+               hm_bytes_has_prefix(ngx_http_hivemind_get_sent_path(r), hm_bytes_of_text("//"))) {
+        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                      "hivemind: \"proxy_pass\" sends a path of \"%*s\" that begins with two "
+                      "slashes. End the location with a slash, as in \"location /v1/\"",
+                      site->name_size, site->name);
+    }
+    ngx_http_hivemind_raise_notice(r, HM_NOTICE_SENT_PATH, site->kind,
+                                   (struct hm_bytes){site->name, site->name_size});
+}
+
 /* Applies the rules of a virtual host to the path that `proxy_pass` has put into the request. It is
  * too late to ask a login service. Not inline, so that other requests do not pay for the stack
  * frame. */
@@ -39,20 +63,14 @@ check_sent_path(const struct ngx_http_hivemind_upstream_request *request,
                                                      .checks_sent_path = true,
                                                      .is_routed = request->peer.has_path_route ||
                                                                   request->is_stripped};
-    if (request->check_access(&at_site) != NGX_OK) {
-        return NGX_HIVEMIND_SERVICE_ALLOWLIST;
-    }
+    const ngx_int_t status = request->check_access(&at_site);
     site = at_site.site;
-    if (site->has_login && !ngx_http_hivemind_has_passed_login(r, site, at_site.logins)) {
-        ngx_log_error(
-            NGX_LOG_ERR, r->connection->log, 0,
-            "hivemind: \"proxy_pass\" sends a path of \"%*s\" whose login the request has "
-            "not passed. Change the path with \"rewrite\" instead, or give the client's path the "
-            "same login",
-            site->name_size, site->name);
-        return NGX_HIVEMIND_LOGIN_SKIPPED;
+    if (status == NGX_OK &&
+        (!site->has_login || ngx_http_hivemind_has_passed_login(r, site, at_site.logins))) {
+        return NGX_HIVEMIND_NO_REASON;
     }
-    return NGX_HIVEMIND_NO_REASON;
+    report_sent_path(r, site, status);
+    return status == NGX_OK ? NGX_HIVEMIND_LOGIN_SKIPPED : NGX_HIVEMIND_SERVICE_ALLOWLIST;
 }
 
 /* The site steps ignore the client's URI after `error_page`, but `$request_uri` still sends it. */

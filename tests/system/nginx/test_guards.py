@@ -1,5 +1,6 @@
 """A service keeps its restrictions under undeclared names and in upstreams with `service=` ("Guards" in sites.md)."""
 
+import json
 import signal
 
 import pytest
@@ -196,6 +197,45 @@ def test_the_routes_of_a_site_apply_to_the_path_that_the_backend_receives(sites)
     force(sites.control, site(WWW, "web", ADMIN))  # a site with a login refuses a line break earlier
     for page in injection, "/admin%20HTTP/1.1%0D%0AX:", "/page%3F%0D%0AX:":
         assert [visit(sites, WWW, mapping + page) for mapping in ("/re", "/service")] == ["502 service_allowlist", "502 guarded_upstream"], page
+
+
+def test_a_notice_has_the_remedy_for_a_path_that_proxy_pass_sends(sites):
+    proxy = sites.proxies[0]
+    routes = [ADMIN, route("/hooks", login="none"), route("/health", login="none"), route("/get", login="none"), route("/files/own", login="none")]
+    apply(sites.control, site(WWW, "web", *routes, login=LOGIN))
+
+    def add_locations(first):
+        add_servers(sites, {}, f"""server {{ server_name {WWW}; include /etc/nginx/snippets/hivemind-site.conf; {first}
+            location /hooks/ {{ proxy_pass http://hivemind_sites/api/hooks/; }}
+            location = /health {{ proxy_pass http://hivemind_sites/admin/health; }}
+            location /get {{ proxy_pass http://redirector; }}
+            location /files/own/ {{ internal; proxy_pass http://hivemind_sites/storage/; }} }}
+            upstream redirector {{ server unix:{proxy.dir}/redirector; }}
+            server {{ listen unix:{proxy.dir}/redirector; hivemind_site_rules off; add_header X-Accel-Redirect /files/own/a; return 200; }}""")
+
+    def find_notice(path, sent, **headers):
+        assert visit(sites, WWW, path, **headers)[:3] == "502", path
+        return next((one for key, one in list_notices(sites).items() if key[:2] == ("sent_path", WWW) and one["unverified"]["path"] == sent), None)
+
+    add_locations("location /v1 { proxy_pass http://hivemind_sites/; }")
+    assert "`location /v1/`" in until("doctor has the notice", lambda: find_notice("/v1/page?secret", "//page", **ALICE))["remedy"]
+    assert 'as in "location /v1/"' in (proxy.dir / "log").read_text()
+    add_locations("location /v1/ { proxy_pass http://hivemind_sites/; }")
+    assert proxy.get(WWW, "/v1/page", **ALICE).startswith("200 web /page")
+
+    pages = {"/hooks/push": "/api/hooks/push", "/health": "/admin/health", "/get": "/storage/a"}
+    remedies = [until(f"doctor has the notice for {path}", lambda: find_notice(path, sent))["template"].replace("SENT_PREFIX", prefix)
+                for (path, sent), prefix in zip(pages.items(), ("/api/hooks", "/admin/health", "/storage"))]
+    assert "add a route with `login: none` for the sent path" in (proxy.dir / "log").read_text()
+    file = sites.control.dir / "remedy.yaml"
+    file.write_text(f"sites: [{{name: {WWW}, service: web, allow: any, login: {json.dumps(LOGIN)}, "
+                    f"routes: [{', '.join([*map(json.dumps, routes), *remedies])}]}}]".replace("SERVICE", "web"))
+    done = sites.control.cli("site apply", file)
+    assert done.returncode == 0, done
+    for path, sent in pages.items():
+        assert proxy.get(WWW, path, X_Forwarded_For=VISITOR).startswith(f"200 web {sent}"), path
+    assert [visit(sites, WWW, path) for path in ("/api/users", "/admin/users")] == ["401 login_required", "403 route_allowlist"]
+    assert list_notices(sites) == {}
 
 
 def test_a_site_that_routes_the_path_to_the_service_replaces_the_guards(sites):
