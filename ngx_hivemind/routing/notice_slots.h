@@ -29,12 +29,19 @@ void hm_notice_slots_add(struct hm_notice_slots *slots, const struct hm_notice *
 /* For a worker. Adds a request to the streak of a site, and returns the streak's length. */
 [[nodiscard]] uint32_t hm_notice_slots_extend_streak(struct hm_notice_slots *slots, uint32_t site);
 
-/* For a worker. Writes only if the site has a streak, so ordinary requests share the cache line. */
+/* For a worker. Only reads, so ordinary requests share the cache line. */
+[[nodiscard]] static inline bool hm_notice_slots_has_streak(const struct hm_notice_slots *slots,
+                                                            uint32_t site)
+{
+    return __atomic_load_n(&slots->streaks[site % HM_NOTICE_STREAKS], __ATOMIC_RELAXED) >> 32 ==
+           site;
+}
+
+/* For a worker. Keeps the streak of a colliding site. */
 static inline void hm_notice_slots_end_streak(struct hm_notice_slots *slots, uint32_t site)
 {
-    uint64_t *streak = &slots->streaks[site % HM_NOTICE_STREAKS];
-    if (__atomic_load_n(streak, __ATOMIC_RELAXED) >> 32 == site) {
-        __atomic_store_n(streak, 0, __ATOMIC_RELAXED);
+    if (hm_notice_slots_has_streak(slots, site)) {
+        __atomic_store_n(&slots->streaks[site % HM_NOTICE_STREAKS], 0, __ATOMIC_RELAXED);
     }
 }
 

@@ -7,7 +7,8 @@
 #include "ngx_hivemind/routing/forwarded_headers.h"
 
 /* An unlisted CDN sends the headers with every request, whereas a scanner's requests alternate with
- * those of ordinary clients. */
+ * those of ordinary public clients. A trusted peer, such as a local monitor, bypasses the CDN, so
+ * its requests neither extend nor end a streak. */
 static constexpr uint32_t NOTICE_STREAK = 20;
 
 static inline bool is_forwarding_header(const ngx_table_elt_t *header)
@@ -81,7 +82,7 @@ static inline bool is_counted(const struct ngx_http_hivemind_upstream_request *r
 {
     struct hm_addr peer;
     if (ngx_http_hivemind_has_trusted_peer(request->r, &peer)) {
-        return NGX_DECLINED;
+        return NGX_OK;
     }
     if (is_counted(request)) {
         uint32_t streak =
@@ -94,17 +95,24 @@ static inline bool is_counted(const struct ngx_http_hivemind_upstream_request *r
     return request->kept_headers ? ngx_http_hivemind_rebuild_request(request, nullptr) : NGX_ERROR;
 }
 
+/* Not inline, so that a site without a streak does not pay for the stack frame. */
+[[gnu::noinline]] static void end_streak(const struct ngx_http_hivemind_upstream_request *request)
+{
+    struct hm_addr peer;
+    if (!ngx_http_hivemind_has_trusted_peer(request->r, &peer)) {
+        hm_notice_slots_end_streak(&ngx_hivemind_counts->notices, identify_site(request));
+    }
+}
+
 ngx_int_t
 ngx_http_hivemind_remove_forwarding_headers(struct ngx_http_hivemind_upstream_request *request)
 {
     if (has_forwarding_header(request->r)) {
-        ngx_int_t status = check_peer(request);
-        if (status != NGX_DECLINED) {
-            return status;
-        }
+        return check_peer(request);
     }
-    if (is_counted(request)) {
-        hm_notice_slots_end_streak(&ngx_hivemind_counts->notices, identify_site(request));
+    if (is_counted(request) &&
+        hm_notice_slots_has_streak(&ngx_hivemind_counts->notices, identify_site(request))) {
+        end_streak(request);
     }
     return NGX_OK;
 }

@@ -212,6 +212,16 @@ def test_a_notice_names_the_site_behind_an_unlisted_proxy(sites):
     until("the remedy has ended the site's notice", lambda: list(list_notices()) == [PREVIEWS])
 
 
+def test_a_trusted_peer_does_not_silence_the_notice(sites):
+    port = sites.proxies[0].values["http"]
+    for _ in range(20):
+        send(port, CDN, FOR_CLIENT)
+        send(port, OFFICE)
+        send(port, OFFICE, FOR_CLIENT)
+    [notice] = until("doctor has the notice", lambda: sites.control.json("doctor")["notices"])
+    assert (notice["rule"], notice["site"], notice["count"], notice["unverified"]["peer"]) == ("forwarding_headers", SHOP, 20, CDN)
+
+
 def test_doctor_notes_a_list_that_trusts_everyone(tmp_path):
     program = tmp_path / "nginx"
     program.write_text(f"#!/bin/sh\necho 'nginx version: nginx/1.22.1'\necho 'configure arguments: --conf-path={tmp_path}/nginx.conf'\n")
