@@ -48,18 +48,50 @@ static bool has_name(struct hm_bytes directive, const char *name)
     return equals_ignoring_case(own, name);
 }
 
-bool hm_cache_control_append_browser_directives(struct hm_bytes value, struct hm_buf *out)
+static bool has_positive_argument(struct hm_bytes directive)
 {
-    bool is_shared = false;
+    const uint8_t *end = directive.data + directive.size;
+    const uint8_t *next = memchr(directive.data, '=', directive.size);
+    if (!next) {
+        return false;
+    }
+    do {
+        next++;
+    } while (next < end && (*next == '"' || *next == '0'));
+    return next < end && *next >= '1' && *next <= '9';
+}
+
+static bool names_shared_caches(struct hm_bytes directive)
+{
+    return has_name(directive, "public") || has_name(directive, "s-maxage");
+}
+
+/* With an argument, `private` and `no-cache` cover only the named headers. */
+static bool forbids_reuse(struct hm_bytes directive)
+{
+    return !memchr(directive.data, '=', directive.size) &&
+           (has_name(directive, "private") || has_name(directive, "no-cache") ||
+            has_name(directive, "no-store"));
+}
+
+void hm_cache_control_add_terms(struct hm_bytes value, struct hm_cache_terms *terms)
+{
     for (struct hm_bytes directive; (directive = pop_directive(&value)).size;) {
-        if (has_name(directive, "public") || has_name(directive, "s-maxage")) {
-            is_shared = true;
-        } else if (!has_name(directive, "private")) { /* private="NAME" covers only one header */
+        terms->names_shared_caches |= names_shared_caches(directive);
+        terms->has_lifetime |= has_name(directive, "max-age") && has_positive_argument(directive);
+        terms->forbids_reuse |= forbids_reuse(directive);
+    }
+}
+
+void hm_cache_control_append_browser_directives(struct hm_bytes value, struct hm_buf *out)
+{
+    for (struct hm_bytes directive; (directive = pop_directive(&value)).size;) {
+        /* private="NAME" covers only one header. */
+        if (!names_shared_caches(directive) && !has_name(directive, "private")) {
             hm_buf_append_text(out, ", ");
             hm_buf_append(out, directive.data, directive.size);
         }
     }
-    return is_shared;
 }
 
 bool hm_cache_control_is_cdn_header(struct hm_bytes name)

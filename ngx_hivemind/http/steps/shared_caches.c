@@ -98,24 +98,30 @@ static bool sets_cookie(const ngx_http_request_t *r)
     }
     HM_LOCAL(hm_buf, directives);
     hm_buf_append_text(&directives, "private");
+    struct hm_cache_terms terms = {};
     bool was_shared = false;
     for (ngx_list_part_t *part = &r->headers_out.headers.part; part; part = part->next) {
         HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
             if (header->hash == 0) {
                 continue;
             }
+            const struct hm_bytes text = {header->value.data, header->value.len};
             if (ngx_http_hivemind_header_is(header, "Cache-Control")) {
-                was_shared |= hm_cache_control_append_browser_directives(
-                    (struct hm_bytes){header->value.data, header->value.len}, &directives);
+                hm_cache_control_add_terms(text, &terms);
+                hm_cache_control_append_browser_directives(text, &directives);
                 header->hash = 0;
             } else if (hm_cache_control_is_cdn_header(
                            (struct hm_bytes){header->key.data, header->key.len})) {
+                struct hm_cache_terms cdn_terms = {};
+                hm_cache_control_add_terms(text, &cdn_terms);
+                was_shared |= !cdn_terms.forbids_reuse;
                 header->hash = 0;
             }
         }
     }
     /* The directive `expires` runs later, and would write its value into a removed header. */
     ngx_memzero(&r->headers_out.cache_control, sizeof r->headers_out.cache_control);
+    was_shared |= terms.names_shared_caches || (terms.has_lifetime && !terms.forbids_reuse);
     if (was_shared && !has_public_route && is_forwarded(r)) {
         const ngx_str_t host = r->headers_in.server;
         ngx_http_hivemind_raise_notice(r, HM_NOTICE_SHARED_CACHES, HM_ROUTE_VHOST,

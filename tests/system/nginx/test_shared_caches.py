@@ -31,6 +31,16 @@ class Cacheable(Application):
         self.end_headers()
 
 
+class StatedHeaders(Application):
+    """Responds with the parameters of the query as its only headers."""
+
+    def do_GET(self):
+        self.send_response(200)
+        for header in (*urllib.parse.parse_qsl(self.path.partition("?")[2]), ("Content-Length", 0)):
+            self.send_header(*header)
+        self.end_headers()
+
+
 class RenewingLogin(Application):
     """Admits every client, and renews an old session."""
 
@@ -128,7 +138,6 @@ def test_a_notice_names_the_site_whose_assets_a_proxy_no_longer_caches():
         proxy = start_services(sites)
         apply(sites.control, site(WIKI, "wiki", login=LOGIN), site(INTRA, "intra", allow=["private"]))
         read_caching(proxy, WIKI, **ALICE)  # no proxy is in front
-        read_caching(proxy, WIKI, "/?Cache-Control=max-age%3D1", **ALICE, **PROXIED)  # nothing is lost
 
         def list_notices():
             read_caching(proxy, INTRA, "/logo.png", **PROXIED)
@@ -143,3 +152,25 @@ def test_a_notice_names_the_site_whose_assets_a_proxy_no_longer_caches():
         file.write_text(f"sites: [{{name: '{notice['site']}', service: intra, allow: [private], routes: [{remedy}]}}]")
         assert sites.control.cli("site apply", file).returncode == 0
         assert read_caching(proxy, INTRA, "/assets/logo.png", **PROXIED) == "public, max-age=3600"
+
+
+def test_a_notice_counts_each_response_that_a_shared_cache_could_store():
+    own = "Cache-Control"
+    storable = [[(own, value)] for value in ("public", "s-maxage=9", "max-age=86400", 'MAX-AGE="010"', 'private="A", no-cache="B", max-age=1')]
+    storable += [[(name, "max-age=60"), (own, "no-store")] for name in CDN_HEADERS]
+    others = [[(own, value)] for value in ("max-age=0", "max-age=-1", "max-age=", "max-age", "max-age=00, stale-if-error=9", "private, max-age=9",
+                                           "max-age=9, no-store", "no-cache , max-age=9")]
+    others += [[], [(own, "max-age=9"), (own, "private")], [("Surrogate-Control", "no-store")]]
+    with Sites() as sites:
+        proxy = sites.proxies[0]
+        announce(sites.hosts[0], "intra", start_application("intra", handler=StatedHeaders))
+        apply(sites.control, site(INTRA, "intra", allow=["private"]))
+
+        def count_notices(responses):
+            for headers in responses:
+                read_caching(proxy, INTRA, f"/?{urllib.parse.urlencode(headers)}", **PROXIED)
+            return [(one["rule"], one["count"]) for one in sites.control.json("doctor")["notices"]]
+
+        assert count_notices(others) == []
+        count_notices(storable)
+        until("each response is counted", lambda: count_notices([]) == [("shared_caches", len(storable))])
