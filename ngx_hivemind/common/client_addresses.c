@@ -30,12 +30,16 @@ bool ngx_hivemind_allows_client(const ngx_connection_t *c, struct ngx_hivemind_a
     }
     ngx_log_error(
         NGX_LOG_ERR, c->log, 0,
-        "hivemind: the IP allowlist of \"%*s\" denies access to %s%s. To allow more "
-        "clients, change `allow` of the site or of its route, and run `hivemind site apply`%s",
+        "hivemind: the IP allowlist of \"%*s\" denies access to %s%s. %s, and run `hivemind site "
+        "apply`%s",
         lists.site->name_size, lists.site->name,
         is_addr ? HM_IP_TEXT(&addr) : "a client whose address is hidden by a proxy",
         is_gateway(&addr) ? " (the default gateway, which may forward traffic from any client)"
                           : "",
+        lists.is_by_suffix
+            ? "A route also covers its prefix with a suffix, as /admin covers /admin.css. If the "
+              "file is public, add a route for the file with its `service` and `allow: any`"
+            : "To allow more clients, change `allow` of the site or of its route",
         lists.site->kind == HM_ROUTE_SERVICE
             ? ". If a site of the service has a login, only upstreams with vhost= admit clients"
             : "");

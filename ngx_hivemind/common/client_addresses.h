@@ -13,7 +13,8 @@
 struct ngx_hivemind_allowlists {
     const struct hm_site *site;
     const struct hm_declared_route *route; /* may be NULL */
-    bool is_silent; /* the caller logs a refusal; `site` may then be NULL beside a route */
+    bool is_silent;    /* the caller logs a refusal; `site` may then be NULL beside a route */
+    bool is_by_suffix; /* `route` covers the path only because of the path's suffix */
 };
 
 /* Returns true if `client` is an address that the lists allow. */

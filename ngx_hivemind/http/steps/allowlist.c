@@ -80,7 +80,9 @@ ngx_int_t ngx_http_hivemind_check_route_allowlists(ngx_http_request_t *r,
     ngx_http_hivemind_bypass_cache(r); /* a cached page would outlast the route */
     for (; restrictions; restrictions &= restrictions - 1) {
         const struct hm_declared_route *route = &site->routes[__builtin_ctz(restrictions)];
-        if (!admits_client(r, (struct ngx_hivemind_allowlists){site, route})) {
+        const struct ngx_hivemind_allowlists lists = {
+            .site = site, .route = route, .is_by_suffix = reason == NGX_HIVEMIND_ROUTE_SUFFIX};
+        if (!admits_client(r, lists)) {
             return ngx_http_hivemind_refuse(r, reason);
         }
     }

@@ -224,12 +224,16 @@ static ngx_int_t check_login_routes(struct ngx_http_hivemind_site_request *reque
     bool is_ambiguous = original.is_ambiguous || current.is_ambiguous;
     bool is_unsafe = has_byte(r->unparsed_uri, '#') || has_byte(r->uri, CR) || has_byte(r->uri, LF);
     if (status == NGX_OK && (is_ambiguous || is_unsafe || ngx_http_hivemind_lacks_headers(r))) {
+        const bool is_by_suffix = is_ambiguous && request->logins.is_by_suffix;
         ngx_log_error(
             NGX_LOG_ERR, r->connection->log, 0,
             "hivemind: invalid path: \"%*s\" has a login, so a path cannot contain \"#\" or a "
-            "line break, begin with two separators, or match two different logins",
-            site->name_size, site->name);
-        if (is_ambiguous && request->logins.is_by_suffix) {
+            "line break, begin with two separators, or match two different logins%s",
+            site->name_size, site->name,
+            is_by_suffix ? ". The login of a route also covers its prefix with a suffix, as /admin "
+                           "covers /admin.json. Add a route for the file that states its `login`"
+                         : "");
+        if (is_by_suffix) {
             ngx_http_hivemind_report_login_suffix(r, site);
         }
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);

@@ -42,6 +42,9 @@ def test_a_suffix_avoids_no_allowlist_and_no_login():
             for form in "{}.3f2a.js", "{}.v2/logo.png", "{}s.json", "/static{}.css", "/v1{}.min.js":
                 assert visit(proxy, SHOP, form.format(prefix)) == ("200", None), form
 
+        refusals = [line for line in (proxy.dir / "log").read_text().splitlines() if "denies access" in line]
+        assert ["with a suffix" in line for line in refusals] == [False] + [True] * 7 and "change `allow`" not in refusals[1], refusals
+
         files = route("/admin.css", "shop", allow="any"), route("/app.js", login="none"), route("/app.css", "shop", allow="any")
         apply(sites.control, site(SHOP, "shop", *routes, *files))
         for path, status in {"/admin.css": "200", "/v1/admin.css": "200", "/app.js": "200", "/v1/app.js": "200",
@@ -57,6 +60,8 @@ def test_a_suffix_lifts_no_login_of_the_site():
         apply(sites.control, site(WIKI, "wiki", *routes, login=LOGIN))
         assert [visit(proxy, WIKI, path) for path in ("/hooks.json", "/same.json")] == [("401", "login_required")] * 2
         assert visit(proxy, WIKI, "/admin.json", **ALICE) == ("400", "route_suffix")
+        assert visit(proxy, WIKI, "//page", **ALICE) == ("400", "invalid_path")
+        assert ["with a suffix" in line for line in (proxy.dir / "log").read_text().splitlines() if "invalid path" in line] == [True, False]
         apply(sites.control, site(WIKI, "wiki", *routes, route("/admin.json", login=operators), login=LOGIN))
         assert visit(proxy, WIKI, "/admin.json", **ALICE) == ("200", None)
 
