@@ -206,10 +206,16 @@ def test_a_notice_names_the_site_behind_an_unlisted_proxy(sites):
     send_through_cdn(20)
     until("the notice returns", lambda: SHOP in list_notices())
     proxy.reload_with({"conf.d/proxies.conf": f"set_real_ip_from {CDN}; real_ip_header X-Forwarded-For;"})
+
+    def has_only_new_notice():
+        for _ in range(20):
+            send(port, STRANGER, FOR_CLIENT, "a.pr.corp.internal")
+        return list(list_notices()) == [PREVIEWS]
+
+    # The new node can start after the new workers, and then discards what they have counted.
+    until("the reload has cleared the site's notice", has_only_new_notice)
     send_through_cdn(20)
-    for _ in range(20):
-        send(port, STRANGER, FOR_CLIENT, "a.pr.corp.internal")
-    until("the remedy has ended the site's notice", lambda: list(list_notices()) == [PREVIEWS])
+    until("the remedy prevents a new notice", has_only_new_notice)
 
 
 def test_a_trusted_peer_does_not_silence_the_notice(sites):
