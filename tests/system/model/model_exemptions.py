@@ -50,6 +50,13 @@ def may_have_other_aliases(earlier, router, request):
     return old.service != new.service and any(route.strip and has_prefix(request.path, route.prefix) for route in new.routes)
 
 
+def may_have_other_guards(earlier, router, request):
+    """Guards belong to a service, and an announcement can give an undeclared name to another service ("Guards" in sites.md)."""
+    old, new = (one.site_of(request.domain) for one in (earlier, router))
+    old_service, new_service = earlier.committed.owners.get(old), router.committed.owners.get(new)
+    return old_service != new_service and any(site and one.has_guards(site) for one, site in ((earlier, old), (router, new)))
+
+
 def may_repeat_broken_page(run):
     """That check cannot wait, but on a busy machine a host can be a suspect for a moment. A violation must recur once."""
     return run.failed_attempts["broken-page"] == 1

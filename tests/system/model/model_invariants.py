@@ -368,7 +368,8 @@ def check_allowlists_stay(run):
     for (proxy, request), response in run.responses.items():
         if is_decided(run, request, response) and request in run.denials and not exemptions.may_pass_while_settling(request):
             was_denied, earlier = run.denials[request]
-            ensure(was_denied == is_denial(response) or exemptions.may_have_other_aliases(earlier, run.router, request),
+            ensure(was_denied == is_denial(response) or exemptions.may_have_other_aliases(earlier, run.router, request)
+                   or exemptions.may_have_other_guards(earlier, run.router, request),
                    f"nginx {proxy.name}: {request} was {'denied' if was_denied else 'admitted'} earlier, and now gets {response}")
 
 
