@@ -42,6 +42,8 @@ add_project_arguments(hardening_args, language: 'c')
 # Full RELRO: all symbols are resolved at startup, and the relocated tables then become read-only.
 hardening_link = ['-Wl,-z,relro,-z,now']
 add_project_link_arguments(hardening_link, language: 'c')
+# Debuggers find the separate debug symbols by the build ID, which only some builds of GCC add by default.
+add_project_link_arguments('-Wl,--build-id', language: 'c')
 # A static program is position-independent if the toolchain and its static libraries support that.
 sodium_program = 'int sodium_init(void); int main(void) { return sodium_init(); }'
 has_static_pie = compiler.links(sodium_program, args: ['-fPIC', '-static-pie', '-lsodium', '-pthread'], name: 'a static PIE')
