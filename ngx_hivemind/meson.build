@@ -53,6 +53,7 @@ nginx_http_names = nginx_both_names + [
   'http/steps/private_name.c',
   'http/steps/redirect.c',
   'http/steps/redirect_target.c',
+  'http/steps/response_framing.c',
   'http/steps/response_headers.c',
   'http/steps/response_protocols.c',
   'http/steps/route.c',

@@ -91,6 +91,7 @@ void ngx_hivemind_begin_try(struct ngx_hivemind_peer *peer)
     peer->since = ngx_current_msec;
     peer->generation = 0;
     peer->has_keepalive = false;
+    peer->has_dead_host = false;
     if (watch.timer_set && watch.cancelable && peer->awaits_endpoint) {
         ngx_del_timer(&watch); /* nginx ignores a timer change of less than 0.3 s */
     }

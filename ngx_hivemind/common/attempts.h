@@ -50,6 +50,7 @@ struct ngx_hivemind_peer {
     bool may_move;                   /* close=unresponsive applies to the attempt */
     bool seems_hung;                 /* the endpoint has not responded to any request lately */
     bool was_moved;                  /* close=unresponsive has ended an attempt */
+    bool has_dead_host;              /* the attempt's machine is silent, and was declared failed */
     struct hm_name host;             /* the host of the current endpoint */
     ngx_queue_t queue;               /* link in the in-flight list */
     ngx_msec_t since;                /* when the request was sent to the current endpoint */

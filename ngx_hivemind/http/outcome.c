@@ -227,21 +227,21 @@ static bool is_cut_off(const ngx_http_request_t *r, ngx_int_t result)
     return !is_idle_stream && !upstream->upgrade && !ngx_http_hivemind_is_event_stream(r);
 }
 
-/* Finds the outcome of the request's current upstream, which must have an outcome. */
-static struct ngx_http_hivemind_outcome *find_current_outcome(const ngx_http_request_t *r)
+struct ngx_http_hivemind_outcome *ngx_http_hivemind_find_last_outcome(const ngx_http_request_t *r)
 {
-    for (const ngx_pool_cleanup_t *cleanup = r->pool->cleanup;; cleanup = cleanup->next) {
+    for (const ngx_pool_cleanup_t *cleanup = r->pool->cleanup; cleanup; cleanup = cleanup->next) {
         struct ngx_http_hivemind_outcome *outcome = cleanup->data;
         if (cleanup->handler == count_outcome && outcome->r == r && outcome->peer) {
             return outcome;
         }
     }
+    return nullptr;
 }
 
 /* Only this handler learns how a response has ended. nginx calls it before it frees the peer. */
 static void finalize_request(ngx_http_request_t *r, ngx_int_t result)
 {
-    struct ngx_http_hivemind_outcome *outcome = find_current_outcome(r);
+    struct ngx_http_hivemind_outcome *outcome = ngx_http_hivemind_find_last_outcome(r);
     const struct ngx_hivemind_peer *peer = outcome->peer;
     if (ngx_hivemind_counts && peer->is_in_flight && !peer->awaits_endpoint) {
         if (r->upstream->header_sent) {
@@ -286,6 +286,10 @@ void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,
     outcome->was_connected = state->connect_time != (ngx_msec_t)-1;
     outcome->has_error_status = is_error_response(outcome, upstream);
     outcome->reason = has_failed ? NGX_HIVEMIND_INSTANCES_FAILED : NGX_HIVEMIND_NO_REASON;
+    if (outcome->lacks_status_line) {
+        outcome->reason = NGX_HIVEMIND_NO_STATUS_LINE;
+        outcome->lacks_status_line = false;
+    }
     outcome->first_byte_ms =
         since - outcome->started_at + ngx_min(state->header_time, ngx_current_msec - since);
 }

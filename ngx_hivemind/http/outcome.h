@@ -14,11 +14,12 @@ struct ngx_http_hivemind_outcome {
     const ngx_http_request_t *r;
     const struct ngx_hivemind_peer *peer; /* NULL: the request was refused before any upstream */
     enum ngx_hivemind_reason reason;
-    bool is_preview;       /* a variable has selected a tag */
-    bool was_connected;    /* the last attempt has established its connection */
-    bool was_tried;        /* an attempt to reach an instance has ended */
-    bool has_error_status; /* the last attempt returned a 5xx status, or no verdict */
-    bool has_hidden_error; /* the last attempt failed although no HTTP status shows that */
+    bool is_preview;        /* a variable has selected a tag */
+    bool was_connected;     /* the last attempt has established its connection */
+    bool was_tried;         /* an attempt to reach an instance has ended */
+    bool has_error_status;  /* the last attempt returned a 5xx status, or no verdict */
+    bool has_hidden_error;  /* the last attempt failed although no HTTP status shows that */
+    bool lacks_status_line; /* the attempt in flight has received bytes that are not HTTP */
     /* Only for the check of a login: decides whether an answer is an error. */
     bool (*has_verdict)(const ngx_http_upstream_t *upstream);
     /* The handler of the proxying module, which this module wraps. */
@@ -33,6 +34,8 @@ struct ngx_http_hivemind_outcome {
 bool ngx_http_hivemind_begin_outcome(ngx_http_request_t *r,
                                      struct ngx_http_hivemind_outcome *outcome,
                                      const struct ngx_hivemind_peer *peer);
+/* Returns the outcome of the last upstream with `hivemind` that `r` has entered, or NULL. */
+struct ngx_http_hivemind_outcome *ngx_http_hivemind_find_last_outcome(const ngx_http_request_t *r);
 /* Records the end of an attempt. `has_failed` is true if nginx discards the attempt as a failure.
  */
 void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,

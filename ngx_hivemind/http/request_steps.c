@@ -21,6 +21,7 @@
 #include "ngx_hivemind/http/steps/private_name.h"
 #include "ngx_hivemind/http/steps/redirect.h"
 #include "ngx_hivemind/http/steps/redirect_target.h"
+#include "ngx_hivemind/http/steps/response_framing.h"
 #include "ngx_hivemind/http/steps/response_headers.h"
 #include "ngx_hivemind/http/steps/response_protocols.h"
 #include "ngx_hivemind/http/steps/route.h"
@@ -68,6 +69,7 @@ static ngx_int_t (*const upstream_steps[])(struct ngx_http_hivemind_upstream_req
     ngx_http_hivemind_strip_prefix,              /* prefix.c */
     ngx_http_hivemind_read_tag_and_hash,         /* tag_and_hash.c */
     ngx_http_hivemind_classify_connection,       /* connection_reuse.c */
+    ngx_http_hivemind_watch_framing,             /* response_framing.c */
     ngx_http_hivemind_detect_loop,               /* loop_detection.c */
     ngx_http_hivemind_attach_backend,            /* backend.c: an instance for each attempt */
 };

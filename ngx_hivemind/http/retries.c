@@ -3,24 +3,51 @@
 #include "ngx_hivemind/http/waiting_requests.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
+/* The methods whose repetition changes no data. */
+static const struct {
+    ngx_uint_t bit;
+    const char *line;
+} reading_methods[] = {{NGX_HTTP_GET, "GET "},
+                       {NGX_HTTP_HEAD, "HEAD "},
+                       {NGX_HTTP_OPTIONS, "OPTIONS "},
+                       {NGX_HTTP_PROPFIND, "PROPFIND "}};
+
+/* Returns the method that the backend receives, or 0 if that method may change data. */
+static ngx_uint_t find_reading_method(const ngx_http_request_t *r,
+                                      const ngx_http_upstream_t *upstream)
+{
+    const bool is_http = upstream->schema.len >= 4 &&
+                         ngx_strncasecmp(upstream->schema.data, (u_char *)"http", 4) == 0;
+    /* HTTP/2 has the preface "PRI" in place of a request line. */
+    const bool has_line = is_http && !ngx_http_hivemind_has_request_line(upstream, "PRI ");
+    /* FastCGI, uwsgi and SCGI send a subrequest with the method of the main request. */
+    const ngx_uint_t method = is_http ? r->method : r->main->method;
+    HM_EACH(reading_methods, HM_COUNT(reading_methods), reading) {
+        if (has_line ? ngx_http_hivemind_has_request_line(upstream, reading->line)
+                     : method == reading->bit) {
+            return reading->bit;
+        }
+    }
+    return 0;
+}
+
 /* Returns true if the client has sent GET or HEAD, and the backend receives such a method too. */
 static bool has_safe_method(const ngx_http_request_t *r, const ngx_http_upstream_t *upstream)
 {
     const ngx_uint_t safe = NGX_HTTP_GET | NGX_HTTP_HEAD;
-    /* FastCGI, uwsgi and SCGI send a subrequest with the method of the main request. */
-    if (!(r->method & safe) || !(r->main->method & safe)) {
-        return false;
-    }
-    bool is_http = upstream->schema.len >= 4 &&
-                   ngx_strncasecmp(upstream->schema.data, (u_char *)"http", 4) == 0;
-    if (!is_http) {
-        return true;
-    }
-    /* Only the request line shows the effect of `proxy_method`. HTTP/2 has the preface "PRI"
-     * in its place. */
-    const u_char *line = upstream->request_bufs->buf->start;
-    return ngx_strncmp(line, "GET ", 4) == 0 || ngx_strncmp(line, "HEAD ", 5) == 0 ||
-           ngx_strncmp(line, "PRI ", 4) == 0;
+    return (r->method & safe) && (r->main->method & safe) &&
+           (find_reading_method(r, upstream) & safe);
+}
+
+/* Returns true if the instance has the whole request, and may still change data because of it, even
+ * after the client's next request. nginx waits for a response only after it has sent everything. */
+static bool may_still_write(const ngx_peer_connection_t *pc,
+                            const struct ngx_http_hivemind_upstream_request *request)
+{
+    const ngx_http_upstream_t *upstream = request->upstream;
+    return pc->connection->read->timedout && !request->peer.has_dead_host &&
+           !(upstream->conf->next_upstream & NGX_HTTP_UPSTREAM_FT_NON_IDEMPOTENT) &&
+           !find_reading_method(request->r, upstream);
 }
 
 bool ngx_http_hivemind_is_safe_to_retry(const ngx_http_request_t *r,
@@ -60,7 +87,10 @@ void ngx_http_hivemind_free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint
         request->set_cookie->hash = 0;
     }
     bool unsent = pc->connection == NULL || !request->upstream->request_sent;
-    if (state & NGX_PEER_FAILED) {
+    if (request->outcome.reason == NGX_HIVEMIND_NO_STATUS_LINE) {
+        /* One faulty page must not mark a working instance down, which would move its sessions. */
+        ngx_http_hivemind_end_try(request, HM_BALANCE_ANSWERED);
+    } else if (state & NGX_PEER_FAILED) {
         /* nginx grants one more try if `cached` is set, and that try may use the same endpoint.
          * Only a stale connection justifies the extra try. */
         pc->cached = is_stale(pc, request);
@@ -81,7 +111,8 @@ void ngx_http_hivemind_free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint
                                            : is_late ? HM_BALANCE_REFUSED
                                                      : HM_BALANCE_UNTRIED);
     }
-    if (!unsent && ++request->sent_count == NGX_HIVEMIND_SENDS_MAX) {
+    if (!unsent &&
+        (++request->sent_count == NGX_HIVEMIND_SENDS_MAX || may_still_write(pc, request))) {
         pc->tries = 0;
         pc->cached = 0;
     } else if (state) { /* nginx wants another endpoint, and keeps the status if there is none */
@@ -92,6 +123,10 @@ void ngx_http_hivemind_free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint
         /* A request that was already sent may have had side effects, so retry it at most once. */
         ngx_uint_t left = request->tries_left - 1,
                    again = unsent ? ngx_max(left, 1) : ngx_min(left, 1);
-        pc->tries = more ? left : waits ? again : 0;
+        if (more && left) {
+            pc->tries = left;
+        } else { /* a request that may wait keeps a try, however many instances have refused it */
+            pc->tries = waits ? again : 0;
+        }
     }
 }

@@ -34,6 +34,15 @@ ngx_http_hivemind_enter_upstream(ngx_http_request_t *r, ngx_http_upstream_srv_co
     return request;
 }
 
+struct ngx_http_hivemind_upstream_request *
+ngx_http_hivemind_find_upstream_request(const ngx_http_request_t *r)
+{
+    const struct ngx_http_hivemind_outcome *outcome = ngx_http_hivemind_find_last_outcome(r);
+    struct ngx_http_hivemind_upstream_request *request =
+        outcome ? (struct ngx_http_hivemind_upstream_request *)outcome->peer : nullptr;
+    return request && request->upstream == r->upstream ? request : nullptr;
+}
+
 u_char *ngx_http_hivemind_find_request_line_end(const ngx_http_upstream_t *u)
 {
     if (!ngx_http_hivemind_uses_module(u, "proxy")) {

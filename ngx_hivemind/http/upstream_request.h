@@ -39,6 +39,9 @@ struct ngx_http_hivemind_upstream_request {
     ngx_list_part_t *kept_headers;
     /* Runs the access steps, for the site of each chosen instance. */
     ngx_http_hivemind_site_step *check_access;
+    /* The handlers of the proxy module that steps/response_framing.c wraps. */
+    ngx_int_t (*process_header)(ngx_http_request_t *r);
+    ngx_int_t (*reinit_request)(ngx_http_request_t *r);
 };
 
 /* Returns the state of a request that enters the upstream, allocated from the request's pool.
@@ -47,9 +50,21 @@ struct ngx_http_hivemind_upstream_request {
 [[nodiscard]] struct ngx_http_hivemind_upstream_request *
 ngx_http_hivemind_enter_upstream(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *us);
 
+/* Returns the state of `r` in its current upstream, or NULL if that upstream has no `hivemind`. */
+struct ngx_http_hivemind_upstream_request *
+ngx_http_hivemind_find_upstream_request(const ngx_http_request_t *r);
+
 /* Returns the CRLF after the request line in the first buffer of an upstream request that nginx has
  * built. The headers follow in the same buffer. Returns NULL if the protocol is not HTTP/1. */
 u_char *ngx_http_hivemind_find_request_line_end(const ngx_http_upstream_t *u);
+
+/* Returns true if the HTTP request that nginx has built begins with `prefix`. Only that line shows
+ * the effect of `proxy_method` and of a cache, which turns HEAD into GET. */
+static inline bool ngx_http_hivemind_has_request_line(const ngx_http_upstream_t *u,
+                                                      const char *prefix)
+{
+    return ngx_strncmp(u->request_bufs->buf->start, prefix, strlen(prefix)) == 0;
+}
 
 /* Returns true if the nginx module with this name proxies the request. The memcached module sets no
  * name. */

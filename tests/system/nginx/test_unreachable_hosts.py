@@ -33,7 +33,11 @@ http {
 
 
 class Shop(contextlib.ExitStack):
-    """A control node that tolerates long pauses, an nginx node, and two hosts. Only the first host has announced its web server."""
+    """A control node that tolerates pauses of `grace`, an nginx node, and two hosts. Only the first host has announced its web server."""
+
+    def __init__(self, grace="2m"):
+        super().__init__()
+        self.grace = grace
 
     def __enter__(self):
         with contextlib.ExitStack() as stack:
@@ -41,7 +45,7 @@ class Shop(contextlib.ExitStack):
             net.add(f"{CONTROL}/24")
             *self.machines, self.proxy = net.namespaces
             self.cluster = stack.enter_context(Cluster())
-            self.control = self.cluster.add("c1", NODE_PORT, "control", "control: {bootstrap: true, unresponsive_grace: 2m}\n", host=CONTROL).start()
+            self.control = self.cluster.add("c1", NODE_PORT, "control", f"control: {{bootstrap: true, unresponsive_grace: {self.grace}}}\n", host=CONTROL).start()
             until("the control node is ready", self.control.is_healthy)
             self.hosts = [self.start_host(f"h{number}", machine) for number, machine in enumerate(self.machines, 1)]
             self.start_nginx(stack)
@@ -97,6 +101,18 @@ def test_a_firewall_between_nginx_and_the_only_host_alerts():
 
         event, = until("the alert is sent", send_requests, 90)
         assert (event["kind"], event["service"]) == ("service_errors", "shop")
+
+
+def test_a_put_moves_when_the_cluster_has_removed_its_silent_machine():
+    with Shop(grace="8s") as shop, concurrent.futures.ThreadPoolExecutor() as pool:
+        put = pool.submit(shop.fetch, "/wait", "PUT")
+        until("the request has arrived", lambda: shop.query_first_server("/count") == "2")
+        shop.announce(shop.hosts[1])
+        with contextlib.closing(http.client.HTTPConnection(shop.machines[1].address, PORT, timeout=20)) as connection:
+            connection.request("GET", "/go")
+            connection.getresponse().read()
+        subprocess.run(["ip", "link", "set", shop.machines[0].link, "nomaster"], check=True)
+        assert put.result() == (200, "h2")
 
 
 def test_requests_survive_a_pause_within_the_grace_period():

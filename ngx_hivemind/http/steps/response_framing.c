@@ -1,0 +1,92 @@
+#include "ngx_hivemind/http/steps/response_framing.h"
+
+/* Applications log a bare reset as an error, so a regular end comes first. With TLS, that end is
+ * nginx's closing alert. The reset leaves no socket in TIME_WAIT, so that frequent HEAD requests
+ * use up no ports. */
+static void prevent_reuse(ngx_http_upstream_t *upstream)
+{
+    const ngx_socket_t fd = upstream->peer.connection->fd;
+    const struct linger reset = {.l_onoff = 1};
+    upstream->keepalive = 0;
+    upstream->headers_in.connection_close = 1; /* nginx computes `keepalive` from it again */
+    if (!upstream->ssl) {
+        (void)shutdown(fd, SHUT_WR);
+    }
+    (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+}
+
+/* A plain 204 or 304 is harmless, and a metrics collector can send thousands each second. */
+static bool may_send_forbidden_body(const ngx_http_upstream_t *upstream)
+{
+    const ngx_http_upstream_headers_in_t *response = &upstream->headers_in;
+    if (ngx_http_hivemind_has_request_line(upstream, "HEAD ")) {
+        return response->content_length_n != 0;
+    }
+    return (response->status_n == NGX_HTTP_NO_CONTENT ||
+            response->status_n == NGX_HTTP_NOT_MODIFIED) &&
+           (response->content_length_n > 0 || response->chunked);
+}
+
+static ngx_int_t process_header(ngx_http_request_t *r);
+
+/* The proxy module replaces its handler after the status line, and for each attempt. */
+static void wrap_parser(struct ngx_http_hivemind_upstream_request *request)
+{
+    ngx_http_upstream_t *upstream = request->r->upstream;
+    if (upstream->process_header != process_header) {
+        request->process_header = upstream->process_header;
+        upstream->process_header = process_header;
+    }
+}
+
+static ngx_int_t process_header(ngx_http_request_t *r)
+{
+    struct ngx_http_hivemind_upstream_request *request = ngx_http_hivemind_find_upstream_request(r);
+    ngx_http_upstream_t *upstream = r->upstream;
+    const ngx_uint_t client_version = r->http_version;
+    const bool was_reusable = upstream->keepalive;
+    const ngx_int_t result = request->process_header(r);
+    wrap_parser(request);
+    if (result != NGX_OK) {
+        return result;
+    }
+    if (r->cached) { /* the cache has replaced the response, and cannot judge the connection */
+        upstream->keepalive = was_reusable;
+        return NGX_OK;
+    }
+    /* nginx would pass these bytes on as HTTP/0.9. */
+    if (upstream->headers_in.status_line.len == 0) {
+        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                      "hivemind: an instance of service \"%s\" sent no status line. The instance "
+                      "does not use HTTP, or its previous response was longer than declared",
+                      request->peer.target.service.text);
+        r->http_version = client_version;
+        upstream->state->status = NGX_HTTP_BAD_GATEWAY;
+        request->outcome.lacks_status_line = true;
+        return NGX_HTTP_UPSTREAM_INVALID_HEADER;
+    }
+    /* No other client can get a connection with credentials, and its handshake may use HEAD. */
+    if (upstream->keepalive && !request->has_connection_auth && may_send_forbidden_body(upstream)) {
+        prevent_reuse(upstream);
+    }
+    return NGX_OK;
+}
+
+static ngx_int_t reinit_request(ngx_http_request_t *r)
+{
+    struct ngx_http_hivemind_upstream_request *request = ngx_http_hivemind_find_upstream_request(r);
+    const ngx_int_t result = request->reinit_request(r);
+    wrap_parser(request);
+    return result;
+}
+
+ngx_int_t ngx_http_hivemind_watch_framing(struct ngx_http_hivemind_upstream_request *request)
+{
+    if (request->line_end) { /* the other protocols frame each response, or reuse no connection */
+        ngx_http_upstream_t *upstream = request->r->upstream;
+        request->reinit_request = upstream->reinit_request;
+        upstream->reinit_request = reinit_request;
+        wrap_parser(request);
+    }
+    return NGX_OK;
+}
