@@ -108,6 +108,8 @@ dns_role_sources = files(
   'role/zone_images/zone_history.c',
   'role/zone_images/zone_image_builder.c',
   'role/zone_records.c',
+  'role/zones/applied_values.c',
+  'role/zones/applied_zones.c',
   'role/zones/commit_requests.c',
   'role/zones/configured_zones.c',
   'role/zones/delegations.c',

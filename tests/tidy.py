@@ -121,8 +121,8 @@ LAYERS = {
 LAYERS[DNS_ADAPTER] = LAYERS["dns_processor/role"] + ["dns_processor/role"]
 LAYERS["dns_processor/role"] += [DNS_ADAPTER]
 
-# Release 1.0.0 had 39,678 lines in dns_processor/. An optional feature belongs in modules/dns/.
-DNS_SERVER_LINES_MAX = 39678 - 10700
+# Only what every DNS server needs may raise this limit. An optional feature belongs in modules/dns/.
+DNS_SERVER_LINES_MAX = 29400
 ADAPTER_README_LINES_MAX = 60
 
 # In these folders, a file calls only the layers that it may include, regardless of which header declares the function.

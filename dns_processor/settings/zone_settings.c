@@ -301,6 +301,7 @@ static void read_records(const struct hm_conf_node *zone, const struct hm_dns_na
     HM_LOCAL(hm_conf_errors, left_out);
     /* At startup, skip invalid records: an earlier release may have accepted them. */
     struct hm_conf_errors *found = hm_conf_is_starting(errors) ? &left_out : errors;
+    size_t errors_before = found->count + found->dropped;
     for (const struct hm_conf_node *at = list->first; at; at = at->next) {
         struct hm_dns_file_record record = {.at = at->origin};
         HM_LOCAL(hm_buf, rdata);
@@ -320,6 +321,7 @@ static void read_records(const struct hm_conf_node *zone, const struct hm_dns_na
                       HM_DNS_FILE_NAMES_MAX);
         content.name_count = 0;
     }
+    out->has_invalid_record = found->count + found->dropped > errors_before;
     for (size_t i = 0; i < content.name_count; i++) {
         HM_LOCAL(hm_buf, key);
         hm_buf_printf(&key, "%.*s" HM_DNS_STATIC_FILE, HM_TEXT(content.names[i].name));

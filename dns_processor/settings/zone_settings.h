@@ -23,7 +23,8 @@ struct hm_dns_zone_settings {
     struct hm_zone_settings settings;
     struct hm_dns_file_item *parts; /* set only if the settings were read from a configuration */
     size_t part_count;
-    bool consul; /* only from a configuration: `compat: consul` (consul_names.h) */
+    bool consul;             /* only from a configuration: `compat: consul` (consul_names.h) */
+    bool has_invalid_record; /* only from a configuration: `parts` lacks an item of `records` */
 };
 
 /* Reads a zone of the section `dns`. Adds all errors to `errors`; after an error only the name in

@@ -30,6 +30,7 @@ static void clear_zone(struct hm_dns_configured_zone *zone)
 {
     clear_file(zone);
     clear_edits(&zone->edits);
+    hm_dns_applied_fini(&zone->applied);
     hm_buf_fini(&zone->committed_bytes);
     hm_buf_fini(&zone->differing);
     hm_arena_fini(&zone->arena);
@@ -126,6 +127,7 @@ static void restart_writes(struct hm_dns_configured_zone *zone, bool reload, boo
 {
     zone->edits.commit_all = zone->edits.commit_all || zone->agreement == HM_DNS_ZONE_UNSOUND;
     zone->commits = zone->commits || (reload && (edited || zone->edits.commit_all));
+    zone->stage = HM_DNS_APPLY_UNCHECKED;
     zone->reported = false;
     zone->in_write = false;
     zone->write_at = 0;
@@ -165,7 +167,11 @@ void hm_dns_zones_set(struct hm_dns_zones *zones, const struct hm_dns_settings *
         /* A reload commits only what was edited, because another node may have committed something
          * newer. */
         bool edited = edit_file(zone, &settings->zones[i]);
+        if (!before) {
+            clear_edits(&zone->edits); /* the first reading has noted every item */
+        }
         restart_writes(zone, reload && before, edited);
+        zone->has_skipped_record = settings->zones[i].has_invalid_record;
         zone->wants_consul = settings->zones[i].consul;
         hm_index_add(&fresh.by_name, hm_hash(0, hm_bytes_of_text(name)), (uint32_t)i);
     }
@@ -250,7 +256,29 @@ static void note_difference(struct hm_dns_configured_zone *zone, const char *sco
     }
 }
 
-/* Returns true if the configured value of this record or option must be committed. */
+static struct hm_dns_value_hashes hash_settings(const struct hm_dns_configured_zone *zone)
+{
+    const struct hm_bytes configured = hm_buf_view(&zone->file_bytes);
+    const struct hm_bytes committed = hm_buf_view(&zone->committed_bytes);
+    return hm_dns_hash_value(HM_DNS_SCOPE_ZONES, (struct hm_bytes){}, &configured, &committed);
+}
+
+/* Hashes a record or option. Either `part` or `record` may be nullptr. */
+static struct hm_dns_value_hashes hash_item(const char *scope, const struct hm_dns_file_item *part,
+                                            const struct hm_module_record *record)
+{
+    return hm_dns_hash_value(scope, part ? part->key : record->key, part ? &part->value : nullptr,
+                             record ? &record->value : nullptr);
+}
+
+/* Each write asks again, because a starting node may have had outdated records. */
+static bool was_edited_before_start(const struct hm_dns_configured_zone *zone,
+                                    struct hm_dns_value_hashes value)
+{
+    return zone->stage == HM_DNS_APPLY_PENDING && hm_dns_applied_has_edit(&zone->applied, &value);
+}
+
+/* Returns true if a reload or a command has asked to commit this record or option. */
 static bool is_edited(const struct hm_dns_configured_zone *zone, const char *scope,
                       struct hm_bytes key)
 {
@@ -260,15 +288,16 @@ static bool is_edited(const struct hm_dns_configured_zone *zone, const char *sco
 }
 
 /* Handles a record or option that differs between the configuration (`part`, NULL if absent) and
- * the cluster. If `write` is NULL, records the difference. Otherwise adds the configured value
- * to `write` if it was edited. */
+ * the cluster (`record`, NULL if absent). If `write` is NULL, records the difference. Otherwise
+ * adds the configured value to `write` if it was edited. */
 static void handle_difference(struct hm_dns_configured_zone *zone, const char *scope,
                               struct hm_bytes key, const struct hm_dns_file_item *part,
-                              struct hm_module_write *write)
+                              const struct hm_module_record *record, struct hm_module_write *write)
 {
     if (!write) {
         note_difference(zone, scope, key);
-    } else if (is_edited(zone, scope, key)) {
+    } else if (is_edited(zone, scope, key) ||
+               was_edited_before_start(zone, hash_item(scope, part, record))) {
         hm_dns_write_change(write, scope, key, part, part ? part->value : (struct hm_bytes){0});
     }
 }
@@ -282,7 +311,7 @@ static void compare_removed_items(struct hm_dns_configured_zone *zone,
     const struct hm_module_record *at;
     while ((at = next_item(&walk))) {
         if (!find_item(&zone->file, scope, at->key)) {
-            handle_difference(zone, scope, at->key, NULL, write);
+            handle_difference(zone, scope, at->key, NULL, at, write);
         }
     }
 }
@@ -295,7 +324,7 @@ static void compare_configured_items(struct hm_dns_configured_zone *zone,
     HM_EACH(zone->file.parts, zone->file.part_count, part) {
         const struct hm_module_record *record = hm_dns_record_find(records, part->scope, part->key);
         if (!record || !hm_bytes_equal(record->value, part->value)) {
-            handle_difference(zone, part->scope, part->key, part, write);
+            handle_difference(zone, part->scope, part->key, part, record, write);
         }
     }
 }
@@ -411,6 +440,66 @@ bool hm_dns_zones_reload_settings(struct hm_dns_zones *zones, const struct hm_re
     }
     zones->write_at = 0;
     return changed;
+}
+
+/* ---- edits before the start ---- */
+
+/* Hashes each value that the configuration or the cluster has. The caller frees the result. */
+static struct hm_dns_value_hashes *hash_zone(const struct hm_dns_configured_zone *zone,
+                                             const struct hm_records *records, size_t *count)
+{
+    struct hm_dns_value_hashes *values = nullptr;
+    *count = 0;
+    HM_APPEND(values, *count) = hash_settings(zone);
+    HM_EACH(zone->file.parts, zone->file.part_count, part) {
+        HM_APPEND(values, *count) =
+            hash_item(part->scope, part, hm_dns_record_find(records, part->scope, part->key));
+    }
+    HM_EACH(item_scopes, HM_COUNT(item_scopes), scope) {
+        struct hm_dns_walk walk = hm_dns_walk(records, *scope, zone->name);
+        for (const struct hm_module_record *at; (at = next_item(&walk));) {
+            if (!find_item(&zone->file, *scope, at->key)) {
+                HM_APPEND(values, *count) = hash_item(*scope, nullptr, at);
+            }
+        }
+    }
+    return values;
+}
+
+static bool may_advance_stage(const struct hm_dns_configured_zone *zone)
+{
+    switch (zone->stage) {
+    case HM_DNS_APPLY_UNCHECKED:
+        return zone->index > 0 && !zone->has_skipped_record && !zone->lacks_zone_file;
+    case HM_DNS_APPLY_PENDING:
+        return zone->index > 0 && !zone->commits;
+    case HM_DNS_APPLY_DONE:
+        break;
+    }
+    return false;
+}
+
+void hm_dns_zones_apply_edits(struct hm_dns_zones *zones, const struct hm_records *records)
+{
+    HM_EACH(zones->items, zones->count, zone) {
+        if (!may_advance_stage(zone)) {
+            continue;
+        }
+        size_t count;
+        struct hm_dns_value_hashes *values = hash_zone(zone, records, &count);
+        if (zone->stage == HM_DNS_APPLY_UNCHECKED) {
+            zone->stage = HM_DNS_APPLY_PENDING;
+            zone->commits = zone->commits ||
+                            HM_FIND(values, count, value, was_edited_before_start(zone, *value));
+        }
+        if (zone->commits) {
+            hm_free(values);
+        } else {
+            hm_dns_applied_set(&zone->applied, values, count);
+            zone->stage = HM_DNS_APPLY_DONE;
+            zones->has_unsaved_hashes = true;
+        }
+    }
 }
 
 /* ---- the served settings ---- */
@@ -614,7 +703,8 @@ static void write_zone(struct hm_dns_configured_zone *zone, const struct hm_reco
 {
     hm_dns_write_if(out, HM_DNS_SCOPE_ZONES, hm_bytes_of_text(zone->name), zone->index);
     zone->edits.commit_all = zone->edits.commit_all || zone->agreement == HM_DNS_ZONE_UNKNOWN;
-    bool has_settings = zone->edits.commit_all || zone->edits.settings;
+    bool has_settings = zone->edits.commit_all || zone->edits.settings ||
+                        was_edited_before_start(zone, hash_settings(zone));
     hm_dns_write_change(out, HM_DNS_SCOPE_ZONES, hm_bytes_of_text(zone->name), true,
                         hm_buf_view(has_settings ? &zone->file_bytes : &zone->committed_bytes));
     (void)hm_dns_zone_servers_add(records, zone->name, self, arena, out);

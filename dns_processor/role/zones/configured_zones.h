@@ -3,6 +3,7 @@
 #pragma once
 
 #include "core/base/hash_index.h"
+#include "dns_processor/role/zones/applied_values.h"
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/settings/server_settings.h"
@@ -25,6 +26,13 @@ struct hm_dns_file_edits {
     bool settings;   /* the settings that are committed together: TTLs, nameservers, .. */
     struct hm_dns_file_item *items; /* records and options, without their values; keys are owned */
     size_t count;
+};
+
+/* How far the node is with the configuration that it has read last. */
+enum hm_dns_apply_stage : uint8_t {
+    HM_DNS_APPLY_UNCHECKED, /* not yet compared with `applied` */
+    HM_DNS_APPLY_PENDING,   /* the edits since `applied` are being committed */
+    HM_DNS_APPLY_DONE,      /* `applied` describes the configuration */
 };
 
 struct hm_dns_configured_zone {
@@ -54,12 +62,18 @@ struct hm_dns_configured_zone {
     bool has_reverse_conflict;
     bool commits; /* the file was changed and reloaded: commit `edits` */
     struct hm_dns_file_edits edits;
-    bool in_write;     /* the settings are in the pending write */
-    bool refused;      /* the last write failed for a reason other than a conflict */
-    bool wants_consul; /* the file has `compat: consul` */
-    bool consul;       /* the zone has Consul's names (consul_names.h) */
-    bool reported;     /* it was logged that the settings differ */
-    hm_ms write_at;    /* earliest time of the next write */
+    struct hm_dns_applied_values applied;
+    enum hm_dns_apply_stage stage;
+    /* An incomplete configuration looks like an edit that deletes records. With either flag, the
+     * zone therefore stays in HM_DNS_APPLY_UNCHECKED. */
+    bool has_skipped_record;
+    bool lacks_zone_file; /* the zone file has errors, or was not read yet */
+    bool in_write;        /* the settings are in the pending write */
+    bool refused;         /* the last write failed for a reason other than a conflict */
+    bool wants_consul;    /* the file has `compat: consul` */
+    bool consul;          /* the zone has Consul's names (consul_names.h) */
+    bool reported;        /* it was logged that the settings differ */
+    hm_ms write_at;       /* earliest time of the next write */
     /* The zone's images are kept for an export until this time (committed_zones.h). */
     hm_ms exported_until;
 };
@@ -70,6 +84,7 @@ struct hm_dns_zones {
     size_t count;
     struct hm_index by_name; /* index into `items`; may be empty if there is only one zone */
     hm_ms write_at;          /* next time to check whether something has to be written */
+    bool has_unsaved_hashes; /* `applied` of a zone has changed (applied_zones.c) */
 };
 
 /* Sets the zones of a new configuration. `reload`: settings that differ from the previous
@@ -78,6 +93,9 @@ void hm_dns_zones_set(struct hm_dns_zones *zones, const struct hm_dns_settings *
                       bool reload);
 /* Handles a reload that changed no zone: retries writes that were rejected. */
 void hm_dns_zones_retry_writes(struct hm_dns_zones *zones);
+/* Advances the `stage` of each zone, and sets `commits` if its configuration was edited before the
+ * start. `records` must include this node's last write. */
+void hm_dns_zones_apply_edits(struct hm_dns_zones *zones, const struct hm_records *records);
 /* Rereads the committed settings of zone `name`, or of all zones if `name` is empty. Returns
  * true if DNS answers change. */
 bool hm_dns_zones_reload_settings(struct hm_dns_zones *zones, const struct hm_records *records,

@@ -99,8 +99,11 @@ static void write_what_is_due(struct hm_dns *dns, hm_ms now)
      * and the zones would seem to differ. With many zones, the next write covers other zones
      * anyway. */
     bool is_caught_up = hm_module_index(dns->ctx) >= dns->zone_settings_sync->written_index;
-    for (size_t i = 0; i < dns->zones.count && is_caught_up && !dns->changes_wait; i++) {
-        log_zone_difference(dns, &dns->zones.items[i]);
+    if (is_caught_up && !dns->changes_wait) {
+        hm_dns_zones_apply_edits(&dns->zones, hm_module_records(dns->ctx));
+        HM_EACH(dns->zones.items, dns->zones.count, zone) {
+            log_zone_difference(dns, zone);
+        }
     }
     if (is_caught_up || dns->zones.count > HM_DNS_CLUSTER_ZONES_MAX) {
         write_zones(dns);

@@ -43,6 +43,7 @@ struct source {
     /* Commit the content: the file has changed since it was last read, or `hivemind dns commit` was
      * called. */
     bool commits;
+    bool is_applied; /* the zone's applied values describe this version of the file */
     bool agreed;
     bool reported;
 };
@@ -343,7 +344,7 @@ static void note_new_zone(const struct source *source, struct hm_dns_configured_
 }
 
 /* Decides whether to commit the file. As for other settings, the first node commits them for a new
- * zone, and later a reload commits changes. */
+ * zone, and later a reload or a start commits changes. */
 static void check_source(struct hm_dns *dns, struct source *source,
                          struct hm_dns_configured_zone *zone, struct plan *plan)
 {
@@ -357,7 +358,18 @@ static void check_source(struct hm_dns *dns, struct source *source,
     note_new_zone(source, zone);
     zone->awaits_first_commit =
         zone->awaits_first_commit && committed.size == 0; /* no file is committed yet */
-    bool may_write = !source->broken && (source->commits || zone->awaits_first_commit);
+    const struct hm_bytes configured = hm_buf_view(&value);
+    const struct hm_dns_value_hashes hashes =
+        hm_dns_hash_value(HM_DNS_OPTION_FILE, (struct hm_bytes){}, &configured, &committed);
+    bool is_complete = !source->broken && !zone->has_skipped_record;
+    bool is_edited = source->commits || (is_complete && !source->is_applied &&
+                                         hm_dns_is_edit_since(&zone->applied.file, &hashes));
+    bool may_write = !source->broken && (is_edited || zone->awaits_first_commit);
+    if (is_complete && !source->is_applied && zone->index > 0 && (source->agreed || !may_write)) {
+        zone->applied.file = hashes;
+        source->is_applied = true;
+        dns->zones.has_unsaved_hashes = true;
+    }
     if (source->agreed) {
         source->commits = false;
     } else if (zone->index > 0 && !may_write) {
@@ -439,6 +451,14 @@ static void report_outside(struct hm_dns *dns, const struct source *source)
     }
 }
 
+/* Tells a zone whether its configuration is complete, so that its edits can be applied. */
+static void note_file_state(struct hm_dns *dns, const struct source *source)
+{
+    struct hm_dns_configured_zone *zone = &dns->zones.items[source - dns->file_sources->items];
+    zone->lacks_zone_file = source->is_unread || source->broken;
+    dns->zones.write_at = 0;
+}
+
 /* Reads the next zone file after a reload. A large file takes tens of milliseconds, so only one
  * file is read per event loop iteration. */
 static void read_next(struct hm_dns *dns, hm_ms now)
@@ -454,6 +474,7 @@ static void read_next(struct hm_dns *dns, hm_ms now)
         source->commits =
             !source->broken && source->was_known && (source->commits || has_changed(source));
         sources->next_check_at = 0;
+        note_file_state(dns, source);
     }
 }
 
@@ -481,6 +502,9 @@ static void configure_sources(struct hm_dns *dns, const struct hm_conf_node *sec
     sources->write = before ? before->write : 0;
     free_sources(before);
     dns->file_sources = sources;
+    HM_EACH(sources->items, sources->count, source) {
+        note_file_state(dns, source);
+    }
 }
 
 /* A reload may commit new zones before their files are read. */

@@ -91,8 +91,13 @@ def test_a_reload_commits_the_file():
         assert announce(servers.control, "api", 81).returncode == 0
         until("one serial, another one", lambda: (servers.one_serial() or 0) > after)
 
-        # A restart takes the committed zone, whatever the file says now.
+        # A restart takes the committed zone if another node has changed the edited value too.
+        servers.rewrite(1, section(servers.dns[1], "8s"))
+        until("all answer so", lambda: servers.ttls() == [8, 8, 8])
+        until("it is agreed", lambda: servers.zone(1).startswith("matches the configuration"))
         servers.rewrite(1, section(servers.dns[1], "3s"), 0)
+        servers.rewrite(0, section(servers.dns[0], "9s"))
+        until("all answer so", lambda: servers.ttls() == [9, 9, 9])
         assert servers.nodes[1].stop() == 0
         servers.nodes[1].start()
         until("it answers", lambda: servers.ttls() == [9, 9, 9])
