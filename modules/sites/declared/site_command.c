@@ -7,6 +7,7 @@
 #include "modules/sites/commands.h"
 #include "modules/sites/declared/guard_support.h"
 #include "modules/sites/declared/site_arguments.h"
+#include "modules/sites/files/redirect_loops.h"
 #include "modules/sites/files/site_operation.h"
 #include "modules/sites/nginx_report.h"
 
@@ -212,6 +213,15 @@ static int run_check(struct hm_cli *cli)
     int code = hm_site_arguments_read(cli, &file);
     if (code != EXIT_OK) {
         return code;
+    }
+    const struct hm_declared_names names = hm_site_file_names(&file);
+    HM_EACH(file.sites, file.count, site) {
+        HM_LOCAL(hm_buf, why);
+        if (hm_site_has_new_redirect_loop(site, &names, nullptr, &why)) {
+            const struct hm_site_place *place = hm_site_file_find_place(&file, site->name);
+            return hm_cli_error(cli, HM_BAD_CONFIG, "%s:%u: %s", place->file, place->line,
+                                hm_buf_text(&why));
+        }
     }
     if (prints_json(cli)) {
         hm_json_print(json_pack("{s:I}", "sites", (json_int_t)file.count));

@@ -13,6 +13,7 @@
 #include "modules/sites/declared/login_support.h"
 #include "modules/sites/declared/site_requests.h"
 #include "modules/sites/declared/upstream_review.h"
+#include "modules/sites/files/redirect_loops.h"
 
 #include <hivemind/dns_zones.h>
 #include <hivemind/records.h>
@@ -99,6 +100,42 @@ static json_t *warn_of_static_records(const struct hm_module_ctx *ctx,
         }
     }
     return warnings;
+}
+
+/* ---- redirects ---- */
+
+static bool find_in_records(const void *records, struct hm_bytes name, struct hm_arena *arena,
+                            struct hm_declared_name *out)
+{
+    return hm_declared_name_find(records, name, arena, out);
+}
+
+static bool has_redirect(const struct hm_declared_name *name)
+{
+    return name->target.size ||
+           HM_FIND(name->site.routes, name->site.routes_count, route, route->redirect.size);
+}
+
+/* A changed site can close a loop that is only found at an unchanged site. */
+static bool adds_redirect_loop(const struct hm_records *records,
+                               const struct hm_site_preview *preview, struct hm_buf *why)
+{
+    if (!HM_FIND(preview->batch.names, preview->batch.name_count, planned,
+                 planned->action == HM_SITE_DECLARE && has_redirect(&planned->after))) {
+        return false;
+    }
+    const struct hm_declared_names before = {find_in_records, records};
+    const struct hm_declared_names after = {find_in_records, &preview->records};
+    const struct hm_range sites = hm_records_range(&preview->records, HM_SCOPE_SITES);
+    for (size_t i = sites.first; i < sites.end; i++) {
+        HM_LOCAL(hm_arena, arena);
+        const struct hm_declared_name name =
+            hm_declared_name_read(preview->records.items[i], &arena);
+        if (hm_site_has_new_redirect_loop(&name.site, &after, &before, why)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- older nginx nodes ---- */
@@ -205,6 +242,9 @@ static json_t *review_request(const struct hm_module_ctx *ctx,
         if (!request->take_over && !check_name(ctx, planned, &why)) {
             return describe_refusal(HM_CONFLICT, hm_buf_view(&why), planned->change);
         }
+    }
+    if (adds_redirect_loop(hm_module_records(ctx), &preview, &why)) {
+        return describe_refusal(HM_BAD_ARGUMENT, hm_buf_view(&why), -1);
     }
     hm_sites_compare(hm_module_records(ctx), &preview,
                      &(struct hm_instance_source){visit_instances, ctx}, &effects);

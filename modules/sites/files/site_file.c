@@ -194,7 +194,7 @@ static void check_unique(struct hm_site_file *file, struct hm_bytes name,
     const char *path = hm_arena_text(&file->arena, node->origin.file, strlen(node->origin.file));
     hm_index_add(&file->by_name, hm_hash(0, name), (uint32_t)file->place_count);
     HM_APPEND(file->places, file->place_count) =
-        (struct hm_site_place){name, path, node->origin.line};
+        (struct hm_site_place){name, path, node->origin.line, file->count};
 }
 
 /* Rule 5 applies only to files, because the cluster may have stored such routes in release 1.3. */

@@ -21,7 +21,8 @@ struct hm_site_file {
         struct hm_bytes name;
         const char *file;
         uint32_t line;
-    } *places; /* of each name that was read, including the redirects */
+        size_t site; /* index in `sites` of the name's site, or of the target of its redirect */
+    } *places;       /* of each name that was read, including the redirects */
     size_t place_count;
     struct hm_index by_name; /* of `places` */
     struct hm_arena arena;

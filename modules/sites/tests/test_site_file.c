@@ -1,4 +1,5 @@
 /* Tests the parser of site files. */
+#include "modules/sites/files/redirect_loops.h"
 #include "modules/sites/files/site_file.h"
 #include "tests/unit/test.h"
 
@@ -137,4 +138,50 @@ TEST(the_expansion_of_aliases_is_bounded)
     }
     hm_buf_append_text(&text, "]");
     assert_refused(hm_buf_view(&text), "more than 4 MiB");
+}
+
+/* ---- redirects ---- */
+
+#define DOCS_WITH(more) "{name: docs.example, service: docs, allow: any, " more "}, "
+
+TEST(only_endless_redirects_are_loops)
+{
+    static const struct {
+        const char *sites;
+        bool is_loop;
+    } rows[] = {
+        {SHOP_WITH("routes: [{prefix: /a, redirect: /b}, {prefix: /b, redirect: /a}]"), true},
+        {SHOP_WITH("routes: [{prefix: /a, redirect: /b}, {prefix: /b, redirect: /c}]"), false},
+        {SHOP_WITH("routes: [{prefix: /a, redirect: /b}, {prefix: /b/x, redirect: /a/x}]"), true},
+        {SHOP_WITH("routes: [{prefix: /a, redirect: /b}, {prefix: /b/x, redirect: /a/y}]"), false},
+        {SHOP_WITH("routes: [{prefix: /a, redirect: /}, {prefix: /x, redirect: /a/x}]"), true},
+        {SHOP_WITH("routes: [{prefix: /a, redirect: 'https://Shop.example/a/b'}]"), true},
+        {SHOP_WITH("routes: [{prefix: /a, redirect: 'https://shop.example:8443/a'}]"), false},
+        {SHOP_WITH("routes: [{prefix: /a, redirect: 'https://elsewhere.example/a'}]"), false},
+        {SHOP_WITH("routes: [{prefix: /a, redirect: /b/c}, {prefix: /b, redirect: /a}, "
+                   "{prefix: /b/c, service: api}]"),
+         false},
+        {SHOP_WITH("redirects: [www.example], "
+                   "routes: [{prefix: /a, redirect: 'http://www.example/a'}]"),
+         true},
+        {SHOP_WITH("routes: [{prefix: /docs, redirect: 'https://docs.example/v1'}]")
+             DOCS_WITH("routes: [{prefix: /v1, redirect: 'https://shop.example/docs'}]"),
+         true},
+        {SHOP_WITH("routes: [{prefix: /docs, redirect: 'https://docs.example'}]")
+             DOCS_WITH("routes: [{prefix: /shop, redirect: 'https://shop.example'}]"),
+         false},
+    };
+    HM_EACH(rows, HM_COUNT(rows), row) {
+        HM_LOCAL(hm_buf, text);
+        HM_LOCAL(hm_buf, why);
+        HM_LOCAL(hm_site_file, file);
+        HM_LOCAL(hm_conf_errors, errors);
+        hm_buf_printf(&text, "sites: [%s]", row->sites);
+        assert_true(hm_site_file_parse(&file, "sites.yaml", hm_buf_view(&text), &errors));
+        const struct hm_declared_names names = hm_site_file_names(&file);
+        if (hm_site_has_new_redirect_loop(file.sites, &names, nullptr, &why) != row->is_loop) {
+            fail_msg("%s", row->sites);
+        }
+        assert_false(hm_site_has_new_redirect_loop(file.sites, &names, &names, &why));
+    }
 }
