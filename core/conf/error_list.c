@@ -34,6 +34,10 @@ void hm_conf_error(struct hm_conf_errors *errors, const struct hm_conf_origin *a
     HM_LOCAL(hm_buf, safe);
     HM_FORMAT(text, format);
     hm_hide_secrets(&safe, text);
+    const char *cause = hm_text_find_lookalike(hm_buf_view(&safe)); /* in a quoted value */
+    if (cause) {
+        hm_buf_printf(&safe, " (%s)", cause);
+    }
     HM_APPEND(errors->items, errors->count) = (struct hm_conf_error){
         .at = {copy_text(&errors->arena, at->file ? at->file : "(default)"), at->document, at->line,
                at->column},

@@ -105,7 +105,9 @@ static void read_scalar(struct reader *reader, struct hm_conf_node *node)
     HM_LOCAL(hm_buf, why);
     if (!hm_conf_value_read(node, text, &reader->conf->arena, &why)) {
         struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
-        hm_conf_error(reader->errors, &at, "%s: %s", node->key->name, hm_buf_text(&why));
+        const char *cause = hm_text_find_lookalike(hm_bytes_of_text(text));
+        hm_conf_error(reader->errors, &at, "%s: %s", node->key->name,
+                      cause ? cause : hm_buf_text(&why));
         hm_conf_errors_suggest_word(reader->errors, text,
                                     hm_conf_find_similar_choice(node->key, text));
         node->broken = true;
@@ -306,7 +308,13 @@ static void read_entry(struct reader *reader, struct hm_conf_node *map)
         const struct hm_conf_key *key =
             text ? find_plugin(reader->conf, map, text, &plugin_file) : NULL;
         if (text && !key) {
+            size_t errors_before = reader->errors->count;
             key = find_entry(reader, map, text);
+            /* The key may name a plugin that is not installed. Its map then needs no other key. */
+            if (reader->errors->count > errors_before &&
+                hm_conf_has_plugin_keys(reader->conf, map->schema)) {
+                map->broken = true;
+            }
         }
         if (key) {
             const char *name =

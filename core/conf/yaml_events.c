@@ -6,18 +6,11 @@
 #define HM_CONF_VALUES_MAX 262144u /* maximum number of scalars, maps and lists in a file */
 #define SCALAR_BYTES_MAX   4096u
 
-/* Skips a byte order mark, which some editors write. libyaml only accepts it if it may detect the
- * encoding. */
-static struct hm_bytes without_mark(struct hm_bytes text)
-{
-    bool marked = text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0;
-    return marked ? (struct hm_bytes){text.data + 3, text.size - 3} : text;
-}
-
 void hm_conf_events_init(struct hm_conf_events *events, struct hm_conf_origin start,
                          struct hm_bytes text, struct hm_conf_errors *errors)
 {
-    text = without_mark(text);
+    /* libyaml only accepts a mark if it may detect the encoding. It refuses the mark of UTF-16. */
+    (void)hm_text_skip_mark(&text);
     *events = (struct hm_conf_events){.errors = errors, .start = start, .text = text};
     HM_ASSERT(yaml_parser_initialize(&events->yaml)); /* fails only if there is no memory */
     yaml_parser_set_encoding(&events->yaml, YAML_UTF8_ENCODING);
@@ -79,6 +72,19 @@ static yaml_mark_t mark_at(struct hm_bytes text, size_t offset)
     return mark;
 }
 
+/* Returns the cause of a syntax error if the line at `mark` has a character that only looks right.
+ */
+static const char *find_lookalike_at(struct hm_bytes text, yaml_mark_t mark)
+{
+    struct hm_bytes line;
+    for (size_t number = 0; hm_text_line(&text, &line); number++) {
+        if (number == mark.line) {
+            return hm_text_find_lookalike(line);
+        }
+    }
+    return nullptr;
+}
+
 /* Reports a syntax error with libyaml's message, and a hint about the usual cause. */
 static void report_syntax_error(struct hm_conf_events *events)
 {
@@ -113,8 +119,14 @@ static void report_syntax_error(struct hm_conf_events *events)
             problem = "the text is not UTF-8";
         }
     }
-    const char *hint = NULL;
-    for (size_t i = 0; i < HM_COUNT(hints); i++) {
+    const char *hint = hm_text_skip_mark(&(struct hm_bytes){events->text.data, events->text.size});
+    if (!hint) {
+        hint = find_lookalike_at(events->text, mark);
+    }
+    if (!hint && yaml->context) {
+        hint = find_lookalike_at(events->text, yaml->context_mark);
+    }
+    for (size_t i = 0; !hint && i < HM_COUNT(hints); i++) {
         if (strcmp(problem, hints[i].problem) == 0) {
             hint = hints[i].hint;
         }

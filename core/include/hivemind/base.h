@@ -242,6 +242,12 @@ void hm_buf_set(struct hm_buf *buf, struct hm_bytes bytes);
         va_end(arguments);                                \
     } while (0)
 
+/* Removes a UTF-8 byte order mark from the content of a file. Returns NULL, or a static error
+ * message if the file has the mark of UTF-16. */
+const char *hm_text_skip_mark(struct hm_bytes *text);
+/* Returns a static error message if the text has a no-break space, a typographic quote or an
+ * invisible character, which text from a web page often contains. Otherwise returns NULL. */
+const char *hm_text_find_lookalike(struct hm_bytes text);
 /* Consumes the next line of `rest` and stores it, without the newline, in `line`. Returns false
  * at the end. */
 bool hm_text_line(struct hm_bytes *rest, struct hm_bytes *line);

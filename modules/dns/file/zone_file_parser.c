@@ -41,6 +41,7 @@ struct file {
     const uint8_t *line_start;
     uint32_t line;
     struct hm_dns_name origin;
+    const char *lookalike; /* of the current entry, outside quotes; see hm_text_find_lookalike */
 };
 
 struct parser {
@@ -112,6 +113,16 @@ static void put_character(struct file *file, uint8_t byte, struct hm_buf *entry)
     hm_put_u8(entry, byte);
 }
 
+/* Examines the character that ends with the last byte of the entry. */
+static void note_lookalike(struct file *file, const struct hm_buf *entry)
+{
+    if (entry->data[entry->size - 1] >= 0x80 && !file->lookalike) {
+        size_t size = hm_min(entry->size, sizeof "\u201c" - 1);
+        file->lookalike =
+            hm_text_find_lookalike((struct hm_bytes){entry->data + entry->size - size, size});
+    }
+}
+
 /* Handles the next character. Returns true if the entry ends with it. */
 static bool handle_character(struct file *file, struct entry_state *open, struct hm_buf *entry)
 {
@@ -147,6 +158,7 @@ static bool handle_character(struct file *file, struct entry_state *open, struct
         put_space(entry);
     } else {
         put_character(file, byte, entry);
+        note_lookalike(file, entry);
     }
     return false;
 }
@@ -170,6 +182,7 @@ static bool next_entry(struct parser *reading, struct file *file)
     }
     hm_buf_clear(&reading->entry);
     file->at.line = 0;
+    file->lookalike = nullptr;
     while (file->next < file->end && !ended) {
         ended = handle_character(file, &open, &reading->entry);
     }
@@ -179,6 +192,9 @@ static bool next_entry(struct parser *reading, struct file *file)
         } else if (open.parentheses) {
             open.error = "'(' is not closed at the end of the file";
         }
+    }
+    if (file->lookalike && (open.error || reading->reader->is_strict)) {
+        open.error = file->lookalike;
     }
     if (open.error) {
         if (file->at.line == 0) {
@@ -205,12 +221,27 @@ static const char *next_word(char **at)
     return word;
 }
 
+/* Returns true, and reports an error, if a strict reader refuses the text of a name. */
+static bool refuse_raw_name(struct parser *reading, const struct file *file, const char *name)
+{
+    const struct hm_bytes text = hm_bytes_of_text(name);
+    if (!reading->reader->is_strict ||
+        !HM_FIND(text.data, text.size, byte, *byte < ' ' || *byte > '~')) {
+        return false;
+    }
+    hm_conf_error(reading->errors, &file->at,
+                  "the name has a control or non-ASCII character: write an international name in "
+                  "its ASCII form (xn--), or escape each byte, as in \\194");
+    return true;
+}
+
 /* ---- directives ---- */
 
 static void read_origin(struct parser *reading, struct file *file, char *rest)
 {
     const char *word = next_word(&rest);
-    if (hm_dns_name_parse_below(word, &file->origin, &file->origin) != HM_OK) {
+    if (!refuse_raw_name(reading, file, word) &&
+        hm_dns_name_parse_below(word, &file->origin, &file->origin) != HM_OK) {
         hm_conf_error(reading->errors, &file->at, "$ORIGIN: invalid domain name");
     }
 }
@@ -239,6 +270,9 @@ static void include_file(struct parser *reading, struct file *file, char *rest)
     size_t folder = slash ? (size_t)(slash - file->at.file) + 1 : 0;
     size_t size = strlen(name);
     bool quoted = size >= 2 && name[0] == '"' && name[size - 1] == '"';
+    if (refuse_raw_name(reading, file, word)) {
+        return;
+    }
     if (name[0] == '\0') {
         hm_conf_error(reading->errors, &file->at, "$INCLUDE: missing file name");
     } else if (word[0] && hm_dns_name_parse_below(word, &file->origin, &origin) != HM_OK) {
@@ -409,6 +443,9 @@ static void read_record(struct parser *reading, struct file *file, const char *o
         stop_reading(reading, &file->at, TOO_MANY);
         return;
     }
+    if (owner && refuse_raw_name(reading, file, owner)) {
+        return;
+    }
     if (owner && hm_dns_name_parse_below(owner, &file->origin, &reading->owner) != HM_OK) {
         hm_conf_error(reading->errors, &file->at, "invalid owner name");
         return;
@@ -448,11 +485,15 @@ static void read_entries(struct parser *reading, struct file *file)
         if (rest[same_owner] == '\0') {
             continue;
         }
+        size_t errors_before = reading->errors->count;
         const char *word = same_owner ? NULL : next_word(&rest);
         if (word && word[0] == '$') {
             read_directive(reading, file, word, rest);
         } else {
             read_record(reading, file, word, rest);
+        }
+        if (file->lookalike && reading->errors->count > errors_before) {
+            hm_conf_error(reading->errors, &file->at, "%s", file->lookalike);
         }
     }
 }
@@ -493,6 +534,10 @@ static void read_file(struct parser *reading, const char *path, const struct hm_
     if (!wrong && reading->is_over) {
         wrong = TOO_LARGE;
     }
+    struct hm_bytes text = hm_buf_view(&content);
+    if (!wrong) {
+        wrong = hm_text_skip_mark(&text);
+    }
     const struct file *barred = parent;
     while (barred && may_include(&barred->metadata, &file.metadata)) {
         barred = barred->parent;
@@ -508,9 +553,7 @@ static void read_file(struct parser *reading, const char *path, const struct hm_
         hm_conf_error(reading->errors, from ? from : &itself, "%s%s%s", from ? path : "",
                       from ? ": " : "", wrong);
     } else if (content.size) {
-        /* Skip the UTF-8 byte order mark that Windows editors add. */
-        bool marked = content.size >= 3 && memcmp(content.data, "\xef\xbb\xbf", 3) == 0;
-        file.next = marked ? content.data + 3 : content.data;
+        file.next = text.data;
         file.end = content.data + content.size;
         file.line_start = content.data;
         read_entries(reading, &file);

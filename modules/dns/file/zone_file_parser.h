@@ -17,6 +17,10 @@ struct hm_dns_file_reader {
     /* Called for every record, in the order of the file. */
     void (*deliver)(void *context, const struct hm_dns_file_record *record,
                     struct hm_conf_errors *errors);
+    /* Refuse valid syntax that nobody can mean: a raw control or non-ASCII byte in an owner name,
+     * and a no-break space or typographic quote outside quotes. Not for the files of the
+     * configuration, where a refusal could make a served zone unloadable. */
+    bool is_strict;
 };
 
 /* Parses a zone file. Adds errors to `errors`, and stops after HM_CONF_ERRORS_MAX errors or when

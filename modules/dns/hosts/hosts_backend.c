@@ -89,8 +89,9 @@ static bool read_file(const char *path, struct hm_buf *text, struct hm_buf *erro
     return false;
 }
 
-/* Returns the table of a file, or NULL with the reason in `error`. */
-static struct hm_hosts_table *load_table(const char *path, struct hm_buf *error)
+/* Returns the table of a file, or NULL with the reason in `error`. A file in a wrong encoding does
+ * not prevent a start, but never replaces a table. */
+static struct hm_hosts_table *load_table(const char *path, bool is_starting, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, text);
     if (!read_file(path, &text, error)) {
@@ -99,6 +100,10 @@ static struct hm_hosts_table *load_table(const char *path, struct hm_buf *error)
     struct hm_hosts_table *table = hm_hosts_table_parse(hm_buf_view(&text));
     if (!table) {
         hm_buf_printf(error, "the file exceeds the limit of %u records", HM_HOSTS_RECORDS_MAX);
+    } else if (table->has_wrong_encoding && !is_starting) {
+        hm_buf_append_text(error, table->cause);
+        hm_hosts_table_free(table);
+        return nullptr;
     }
     return table;
 }
@@ -113,7 +118,7 @@ static void init_hosts(void *state, const struct hm_conf_node *settings,
     hosts->ttl_s = (uint32_t)(hm_conf_duration(settings, "ttl") / 1000);
     hosts->wait_for_readers = environment->wait_for_readers;
     hosts->loaded = version_of(hosts->path);
-    hosts->table = load_table(hosts->path, &error);
+    hosts->table = load_table(hosts->path, hm_conf_is_starting(errors), &error);
     if (!hosts->table) {
         hm_conf_error(errors, &hm_conf_get(settings, "file")->origin,
                       "cannot load the hosts file %s: %s", hosts->path, hm_buf_text(&error));
@@ -131,7 +136,7 @@ static void fini_hosts(void *state)
 static void reload_table(struct hosts *hosts, struct hm_module_ctx *ctx)
 {
     HM_LOCAL(hm_buf, error);
-    struct hm_hosts_table *table = load_table(hosts->path, &error);
+    struct hm_hosts_table *table = load_table(hosts->path, false, &error);
     if (!table) {
         hm_module_log(ctx, HM_LOG_WARN, "cannot reload hosts file",
                       "file=\"%s\" error=\"%s\" effect=\"the previous records are still served\"",
@@ -151,8 +156,8 @@ static void log_table(const struct hosts *hosts, struct hm_module_ctx *ctx)
                   table->count);
     if (table->invalid_lines) {
         hm_module_log(ctx, HM_LOG_WARN, "invalid lines in hosts file",
-                      "file=\"%s\" count=%zu first_line=%zu", hosts->path, table->invalid_lines,
-                      table->first_invalid_line);
+                      "file=\"%s\" count=%zu first_line=%zu reason=\"%s\"", hosts->path,
+                      table->invalid_lines, table->first_invalid_line, table->cause);
     }
 }
 

@@ -124,10 +124,18 @@ static bool add_line(struct hm_hosts_table *table, struct hm_bytes line)
 struct hm_hosts_table *hm_hosts_table_parse(struct hm_bytes text)
 {
     struct hm_hosts_table *table = hm_alloc(1, sizeof *table);
+    table->cause = hm_text_skip_mark(&text);
+    if (table->cause) {
+        table->has_wrong_encoding = true;
+        table->invalid_lines = table->first_invalid_line = 1;
+        return table;
+    }
     struct hm_bytes line;
     for (size_t number = 1; hm_text_line(&text, &line); number++) {
         if (!add_line(table, strip_comment(line)) && table->invalid_lines++ == 0) {
+            const char *cause = hm_text_find_lookalike(strip_comment(line));
             table->first_invalid_line = number;
+            table->cause = cause ? cause : "expected an address and domain names";
         }
         if (table->count > HM_HOSTS_RECORDS_MAX) {
             hm_hosts_table_free(table);

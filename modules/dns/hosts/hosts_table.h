@@ -17,6 +17,8 @@ struct hm_hosts_table {
     size_t count;
     size_t invalid_lines;      /* lines with an invalid address, an invalid name or no name */
     size_t first_invalid_line; /* line number, counted from 1; 0: all lines are valid */
+    const char *cause;         /* why that line is invalid; static; NULL: all lines are valid */
+    bool has_wrong_encoding;   /* no line could be read */
     struct hm_arena arena;     /* owns the names and the data */
 };
 

@@ -333,7 +333,8 @@ static int read_source(struct import *import, const char *source, struct hm_conf
     struct hm_addr server;
     struct hm_dns_file_reader reader = {.context = &import->content,
                                         .open = hm_dns_file_open,
-                                        .deliver = hm_dns_content_add_record};
+                                        .deliver = hm_dns_content_add_record,
+                                        .is_strict = true};
     if (hm_addr_parse(source, HM_DNS_PORT, &server)) {
         return transfer_zone(import, source, &server, errors);
     }

@@ -114,13 +114,19 @@ static bool read_line(struct hm_http_permissions *permissions, unsigned line, st
 
 struct hm_http_permissions *hm_http_permissions_read(struct hm_bytes text, struct hm_buf *error)
 {
+    const char *unreadable = hm_text_skip_mark(&text);
+    if (unreadable) {
+        hm_buf_append_text(error, unreadable);
+        return nullptr;
+    }
     struct hm_http_permissions *permissions = hm_alloc(1, sizeof *permissions);
     struct hm_bytes line;
     randombytes_buf(permissions->key, sizeof permissions->key);
     for (unsigned number = 1; hm_text_line(&text, &line); number++) {
         HM_LOCAL(hm_buf, why);
         if (!read_line(permissions, number, line, &why)) {
-            hm_buf_printf(error, "line %u: %.*s", number, HM_TEXT(why));
+            const char *cause = hm_text_find_lookalike(line);
+            hm_buf_printf(error, "line %u: %s", number, cause ? cause : hm_buf_text(&why));
             hm_http_permissions_free(permissions);
             return NULL;
         }

@@ -476,3 +476,21 @@ TEST(test_the_number_of_errors_is_limited, set_up, tear_down)
     assert_non_null(strstr(printed_errors(fixture), "\nand 50 more errors\n"));
     hm_buf_fini(&text);
 }
+
+TEST(test_an_error_names_what_an_editor_has_done, set_up, tear_down)
+{
+    static const struct error_case cases[] = {
+        {"key_file: \u201c/k\u201d\nroles: [host]\n",
+         "a.yaml:1:11: key_file: found a typographic quote: replace it with a plain quote\n"},
+        {"key_file: /k\nroles: [host]\n\u00a0name: a\n",
+         "a.yaml:3:1: unknown key '\u00a0name': did you mean 'name'? (found a no-break space "
+         "(U+00A0): replace it with a plain space)\n"},
+        {"key_file: /k\nroles:\u00a0[host]\nname: a\n",
+         "a.yaml:3:1: invalid YAML: could not find expected ':' (while scanning a simple key that "
+         "begins at line 2): found a no-break space (U+00A0): replace it with a plain space\n"},
+        {"\xff\xfek",
+         "a.yaml:1:1: invalid YAML: the text is not UTF-8: the file is encoded as UTF-16: save the "
+         "file as UTF-8\n"},
+    };
+    expect_all(*test_state, cases, COUNT(cases));
+}

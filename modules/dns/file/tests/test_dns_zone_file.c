@@ -18,6 +18,7 @@ struct files {
     const char *zone;  /* dir/zone */
     const char *other; /* dir/sub/other */
     struct stat zone_about, other_about;
+    bool is_strict;
     unsigned opened;
     struct hm_buf records;
 };
@@ -53,7 +54,8 @@ static void show(void *context, const struct hm_dns_file_record *record,
 static void expect_of(struct files files, const char *records, const char *findings,
                       unsigned opened)
 {
-    struct hm_dns_file_reader reader = {.context = &files, .open = open_file, .deliver = show};
+    struct hm_dns_file_reader reader = {
+        .context = &files, .open = open_file, .deliver = show, .is_strict = files.is_strict};
     struct hm_dns_name zone;
     struct hm_arena arena = {0};
     struct hm_conf_errors errors = {0};
@@ -497,4 +499,37 @@ TEST(test_only_valid_zone_records_are_loaded)
     hm_conf_errors_fini(&errors);
     hm_dns_content_fini(&content);
     hm_arena_fini(&arena);
+}
+
+#define NO_BREAK_SPACE "found a no-break space (U+00A0): replace it with a plain space\n"
+
+TEST(test_an_import_refuses_text_that_only_looks_right)
+{
+    static const struct {
+        const char *zone;
+        const char *errors;
+    } rows[] = {
+        {"a 1 A 10.0.0.1\n\u00a0 1 A 10.0.0.2\n", "dir/zone:2:1: " NO_BREAK_SPACE},
+        {"a 1 CNAME b\u00a0\n", "dir/zone:1:1: " NO_BREAK_SPACE},
+        {"a 1 TXT \u201cv=spf1 -all\u201d\n",
+         "dir/zone:1:1: found a typographic quote: replace it with a plain quote\n"},
+        {"b\u00fccher 1 A 10.0.0.1\n",
+         "dir/zone:1:1: the name has a control or non-ASCII character: write an international "
+         "name in its ASCII form (xn--), or escape each byte, as in \\194\n"},
+        {"\\194\\160 1 TXT \"\u201c\u00a0\u201d\" ; \u00a0\n", ""},
+    };
+    HM_EACH(rows, HM_COUNT(rows), row) {
+        expect_of((struct files){.zone = row->zone, .is_strict = true}, nullptr, row->errors, 1);
+        expect_of((struct files){.zone = row->zone}, nullptr, "", 1);
+    }
+}
+
+TEST(test_an_error_names_a_no_break_space_or_the_encoding)
+{
+    expect_of((struct files){.zone = "$TTL\u00a01h\n"}, "",
+              "dir/zone:1:1: unknown directive: expected $ORIGIN, $TTL, $INCLUDE or $GENERATE\n"
+              "dir/zone:1:1: " NO_BREAK_SPACE,
+              1);
+    expect_of((struct files){.zone = "\xff\xfe$"}, "",
+              "dir/zone: the file is encoded as UTF-16: save the file as UTF-8\n", 1);
 }

@@ -56,3 +56,17 @@ TEST(test_the_number_of_records_is_limited)
     }
     assert_null(hm_hosts_table_parse(hm_buf_view(&text)));
 }
+
+TEST(test_the_traces_of_an_editor_are_ignored_or_named)
+{
+    struct hm_hosts_table *table = hm_hosts_table_parse(
+        hm_bytes_of_text("\ufeff10.0.0.1 first # \u201cx\u201d\r\n10.0.0.2\u00a0second\r\n"));
+    assert_int_equal(count_records(table, "first"), 1);
+    assert_int_equal(table->first_invalid_line, 2);
+    assert_non_null(strstr(table->cause, "no-break space"));
+    hm_hosts_table_free(table);
+    table = hm_hosts_table_parse(hm_bytes_of_text("\xff\xfe#"));
+    assert_true(table->has_wrong_encoding);
+    assert_non_null(strstr(table->cause, "UTF-16"));
+    hm_hosts_table_free(table);
+}

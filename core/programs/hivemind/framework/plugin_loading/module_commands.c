@@ -95,6 +95,10 @@ int hm_cli_usage_error(const struct hm_cli *cli, const char *format, ...)
     HM_LOCAL(hm_buf, safe);
     HM_FORMAT(text, format);
     hm_hide_secrets(&safe, text);
+    const char *cause = hm_text_find_lookalike(hm_buf_view(&safe)); /* in a quoted argument */
+    if (cause) {
+        hm_buf_printf(&safe, " (%s)", cause);
+    }
     fprintf(stderr, "%s: %s\nTry `%s --help' or `%s --usage' for more information.\n", call,
             hm_buf_text(&safe), call, call);
     return EXIT_USAGE;
