@@ -110,6 +110,9 @@ static int request_edit(struct hm_cli *cli, size_t argument_index,
     enum hm_status status = read_record(cli, zone, argument_index, request, &rdata, &error);
     if (status != HM_OK) {
         code = hm_cli_usage_error(cli, "%.*s", HM_TEXT(error));
+    } else if (request->kind != HM_DNS_EDIT_REMOVE &&
+               hm_text_find_lookalike(hm_bytes_of_text(name))) {
+        code = hm_cli_usage_error(cli, "'%s' is not a valid name", name);
     } else {
         request->zone = hm_bytes_of_text(zone);
         request->name =

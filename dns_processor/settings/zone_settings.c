@@ -276,7 +276,8 @@ static bool read_line(char *line, const char *zone, const struct hm_dns_name *or
     const char *text = next_word(&line);
     const char *ttl_text = next_word(&line);
     const char *type_text = next_word(&line);
-    if (hm_dns_name_parse_in(text, origin, &out->name) != HM_OK ||
+    if (hm_text_find_lookalike(hm_bytes_of_text(text)) ||
+        hm_dns_name_parse_in(text, origin, &out->name) != HM_OK ||
         hm_dns_name_labels_before(&out->name, origin) < 0) {
         hm_buf_printf(error, "'%s' is not a name in the zone", text);
     } else if (!hm_dns_static_read_ttl(ttl_text, &out->ttl)) {

@@ -33,3 +33,10 @@ def test_a_missing_filter_causes_one_error():
         result = hivemind("check-config", node.file)
         assert result.returncode != 0 and "unknown key 'blocklist'" in result.stderr, result
         assert "needs one of these keys" not in result.stderr
+
+
+def test_a_no_break_space_becomes_no_part_of_a_name():
+    with Cluster() as cluster:
+        node = cluster.add("d1", 9610, "dns", "join: [127.0.0.1]\ndns: {zones: [{name: corp.internal, records: ['mail\u00a0 60 A 10.0.0.1']}]}\n")
+        for result in hivemind("check-config", node.file), node.cli("dns add", "corp.internal", "mail\u00a0", 60, "A", "10.0.0.1"):
+            assert result.returncode == 2 and "found a no-break space" in result.stderr, result
