@@ -49,8 +49,8 @@ static const char script[] = {
 /* Updates the site's order record with compare-and-swap. Preserves a renewal request, even if it
  * arrived during the order. The same write publishes `challenge`, or deletes the site's previous
  * challenge if `challenge` is NULL. */
-static uint64_t write_order(const struct hm_https *https, struct hm_acme_challenge *challenge,
-                            const char *format, ...)
+static uint64_t write_order(const struct hm_https *https, const struct hm_acme_order *order,
+                            struct hm_acme_challenge *challenge, const char *format, ...)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, marked);
@@ -58,14 +58,13 @@ static uint64_t write_order(const struct hm_https *https, struct hm_acme_challen
     char value[512];
     HM_FORMAT(value, format);
     const struct hm_module_record *record =
-        hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(https->order.site));
+        hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(order->site));
     bool is_renewal_requested = record && hm_bytes_has_prefix(record->value, hm_bytes_of_text("+"));
-    hm_buf_printf(&marked, "%s%s", https->order.is_renewal || is_renewal_requested ? "+" : "",
-                  value);
+    hm_buf_printf(&marked, "%s%s", order->is_renewal || is_renewal_requested ? "+" : "", value);
     if (challenge) {
         hm_acme_challenges_encode(&(struct hm_acme_challenges){challenge, 1}, &encoded);
     }
-    struct hm_bytes site = hm_bytes_of_text(https->order.site);
+    struct hm_bytes site = hm_bytes_of_text(order->site);
     struct hm_module_change changes[] = {
         hm_https_change(HM_HTTPS_ORDER, site, hm_buf_view(&marked), &arena),
         {hm_name_of(HM_HTTPS_CHALLENGES_SCOPE), site, challenge != NULL, hm_buf_view(&encoded)}};
@@ -154,8 +153,10 @@ static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsi
     }
     hm_ms next = hm_orders_read(record->value, count, &words);
     /* Retry immediately if a reload interrupted the order, but only once. */
-    bool is_cut = *count == 1 && !hm_text_is(site, https->order.site) &&
-                  hm_bytes_has_prefix(hm_buf_view(&words), own) && words.data[own.size] == ' ';
+    bool is_own_order =
+        HM_FIND(https->orders.slots.items, HM_ORDERS_MAX, order, hm_text_is(site, order->site));
+    bool is_cut = *count == 1 && !is_own_order && hm_bytes_has_prefix(hm_buf_view(&words), own) &&
+                  words.data[own.size] == ' ';
     bool is_lost = hm_https_is_exposed(https, site) ||
                    (!has && !(sealed && hm_https_open(https, sealed->value, &text)));
     /* `hivemind https on` retries failed orders. */
@@ -317,13 +318,23 @@ static uint64_t hash_authority(const struct hm_module_record *authority)
     return hm_hash(0, directory_of(authority->value));
 }
 
-struct hm_module_change hm_orders_record_issuer(const struct hm_https *https, hm_ms until_ms,
+/* Requires that the account exists. */
+static struct hm_order_source describe_source(const struct hm_https *https,
+                                              const struct hm_module_record *authority)
+{
+    return (struct hm_order_source){
+        .ca_hash = hash_authority(authority),
+        .account_index = hm_https_find(https, HM_HTTPS_ACCOUNT, (struct hm_bytes){0})->index,
+        .is_by_dns = hm_bytes_has_prefix(authority->key, hm_bytes_of_text(ON "*."))};
+}
+
+struct hm_module_change hm_orders_record_issuer(const struct hm_acme_order *order, hm_ms until_ms,
                                                 struct hm_arena *arena)
 {
     HM_LOCAL(hm_buf, value);
     hm_buf_printf(&value, "%llu %llx", (unsigned long long)until_ms,
-                  (unsigned long long)https->order.ca_hash);
-    return hm_https_change(HM_HTTPS_ISSUER, hm_bytes_of_text(https->order.site),
+                  (unsigned long long)order->source.ca_hash);
+    return hm_https_change(HM_HTTPS_ISSUER, hm_bytes_of_text(order->site),
                            hm_arena_copy(arena, hm_buf_view(&value)), arena);
 }
 
@@ -463,14 +474,15 @@ void hm_orders_renew(struct hm_https *https, const struct hm_role_request *reque
 
 /* If the current certificate is not yet due for renewal, appends it and returns the time of the
  * next renewal check. Otherwise returns 0. */
-static hm_ms read_current(const struct hm_https *https, struct hm_buf *certificate)
+static hm_ms read_current(const struct hm_https *https, const struct hm_acme_order *order,
+                          struct hm_buf *certificate)
 {
     static const char begin[] = "-----BEGIN CERTIFICATE-----", end[] = "-----END CERTIFICATE-----";
     HM_LOCAL_KEY(text);
     struct hm_certificate_details details;
     const struct hm_module_record *sealed =
-        hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(https->order.site));
-    if (!sealed || https->order.is_renewal || hm_shared_secret_is_exposed(&https->secret, sealed) ||
+        hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(order->site));
+    if (!sealed || order->is_renewal || hm_shared_secret_is_exposed(&https->secret, sealed) ||
         !hm_https_open(https, sealed->value, &text) ||
         !hm_https_read_sealed(https, sealed->value, &details)) {
         return 0;
@@ -502,11 +514,14 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
     HM_LOCAL_KEY(input);
     HM_LOCAL_KEY(binding);
     HM_LOCAL(hm_buf, current);
-    struct hm_acme_order *order = &https->order;
-    if (write != order->write) {
+    struct hm_acme_orders *orders = &https->orders;
+    struct hm_acme_order *order =
+        HM_FIND(orders->slots.items, HM_ORDERS_MAX, one, one->write == write);
+    if (!order) {
         return;
     }
     order->write = 0;
+    orders->next = 0; /* after a failed claim, other orders may start */
     struct hm_bytes site = hm_bytes_of_text(order->site);
     const struct hm_module_record *authority = hm_orders_authority(https, site);
     snprintf(order->directory, sizeof order->directory, "/dev/shm/hivemind-acme-XXXXXX");
@@ -531,10 +546,9 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
     }
     hm_buf_reserve(&input, HM_MODULE_INPUT_BYTES_MAX); /* avoid stray copies of the key */
     hm_buf_printf(&input, "KEY='%.*s'\neval \"$SCRIPT\"\n", HM_TEXT(key));
-    order->ca_hash = hash_authority(authority);
-    order->is_by_dns = hm_bytes_has_prefix(authority->key, hm_bytes_of_text(ON "*."));
-    order->was_cut = order->was_cut && order->is_by_dns;
-    order->renewal_check_at = read_current(https, &current);
+    order->source = describe_source(https, authority);
+    order->was_cut = order->was_cut && order->source.is_by_dns;
+    order->renewal_check_at = read_current(https, order, &current);
     (void)hm_orders_read_binding(https, authority->value, &binding);
     struct hm_module_variable variables[] = {
         {"SCRIPT", hm_bytes_of_text(script)},
@@ -544,11 +558,11 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
         {"EXPOSED", hm_bytes_of_text(hm_https_is_exposed(https, site) ? "yes" : "")},
         {"URL", authority->value},
         {"EAB", hm_buf_view(&binding)},
-        {"PROOF", hm_bytes_of_text(order->is_by_dns ? "dns-01" : "http-01")}};
-    if (!order->runner) {
-        order->runner = hm_module_runner_new(https->ctx, 16, 1);
+        {"PROOF", hm_bytes_of_text(order->source.is_by_dns ? "dns-01" : "http-01")}};
+    if (!orders->runner) {
+        orders->runner = hm_module_runner_new(https->ctx, 16, 1);
     }
-    (void)hm_module_runner_run(order->runner,
+    (void)hm_module_runner_run(orders->runner,
                                &(struct hm_module_command){.path = "/bin/sh",
                                                            .variables = variables,
                                                            .variable_count = HM_COUNT(variables),
@@ -561,11 +575,10 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
 /* Publishes the http-01 response in a challenge record. From there it reaches all nginx nodes and,
  * through the dc role, other data centers to which the name may currently resolve. Returns true
  * once it has had time to propagate. */
-static bool publish_challenge(struct hm_https *https)
+static bool publish_challenge(const struct hm_https *https, struct hm_acme_order *order)
 {
     HM_LOCAL(hm_buf, proof);
     HM_LOCAL(hm_buf, words);
-    struct hm_acme_order *order = &https->order;
     const struct hm_module_record *record =
         hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(order->site));
     hm_ms now = hm_module_now(https->ctx);
@@ -577,7 +590,7 @@ static bool publish_challenge(struct hm_https *https)
         struct hm_acme_challenge challenge = {.name = hm_text_word(&rest)};
         challenge.response = hm_text_word(&rest);
         hm_ms next = hm_orders_read(record->value, &count, &words);
-        (void)write_order(https, &challenge, "%llu %u %s", (unsigned long long)next, count,
+        (void)write_order(https, order, &challenge, "%llu %u %s", (unsigned long long)next, count,
                           hm_buf_text(&words));
         bool is_federated =
             hm_federation_find_summary(https->ctx, HM_HTTPS_FEDERATION_ROLE, &arena, &federation);
@@ -597,10 +610,9 @@ static void answer_uacme(struct hm_acme_order *order, struct hm_bytes how)
 
 /* Sends the next dns-01 step to the dns role: add the record, check that all DNS servers serve
  * it, and remove it when the order is over. */
-static void send_dns_step(struct hm_https *https, bool is_over)
+static void send_dns_step(const struct hm_https *https, struct hm_acme_order *order, bool is_over)
 {
     HM_LOCAL(hm_buf, body);
-    struct hm_acme_order *order = &https->order;
     struct hm_outgoing_request request = {.role = "dns", .number = HM_DNS_REQUEST_CHALLENGE};
     hm_buf_append_text(&body, is_over ? "remove " : "add ");
     bool is_wanted = hm_text_read_at(order->opened, "proof", &body);
@@ -623,23 +635,28 @@ static void send_dns_step(struct hm_https *https, bool is_over)
 
 bool hm_orders_answered(struct hm_https *https, uint64_t request_id, const struct hm_reply *reply)
 {
-    struct hm_acme_order *order = &https->order;
-    if (request_id != order->request_id) {
+    struct hm_acme_order *order =
+        HM_FIND(https->orders.slots.items, HM_ORDERS_MAX, one, one->request_id == request_id);
+    if (!order) {
         return hm_clock_answered(&https->clock, https->ctx, request_id, reply);
     }
     order->request_id = 0;
     bool succeeded = reply->status == HM_OK;
     bool is_late =
         order->published && hm_module_now(https->ctx) + ORDER_RESERVE_MS < order->deadline;
-    if (!order->directory[0] || (!succeeded && is_late)) {
-        return true; /* the record was removed, or the check is repeated */
+    if (!order->directory[0]) { /* the record was removed, so the slot is free */
+        https->orders.next = 0;
+        return true;
     }
-    if (succeeded && order->published && !publish_challenge(https)) {
+    if (!succeeded && is_late) {
+        return true; /* the check is repeated */
+    }
+    if (succeeded && order->published && !publish_challenge(https, order)) {
         return true;
     }
     if (succeeded && !order->published) {
         order->published = hm_max(reply->index, 1);
-        send_dns_step(https, false);
+        send_dns_step(https, order, false);
     } else {
         answer_uacme(order, succeeded ? hm_bytes_of_text("ok") : reply->reason);
     }
@@ -648,60 +665,76 @@ bool hm_orders_answered(struct hm_https *https, uint64_t request_id, const struc
 
 /* ---- the end of an order ---- */
 
-static void end_order(struct hm_https *https)
+/* Stores the certificate or the error in `result`. Requires that no https->write is pending. */
+static void end_order(struct hm_https *https, struct hm_acme_order *order, struct hm_buf *result,
+                      bool is_silent)
 {
-    HM_LOCAL_KEY(result);
-    struct hm_acme_order *order = &https->order;
-    hm_buf_reserve(&result, RESULT_BYTES); /* avoid stray copies of the key */
-    bool is_silent = hm_text_read_at(order->opened, "silence", &result);
-    if (!is_silent && !hm_text_read_at(order->opened, "result", &result) &&
-        hm_module_now(https->ctx) < order->deadline) {
-        bool has_propagated = publish_challenge(https);
-        if (order->is_by_dns) {
-            send_dns_step(https, false);
-        } else if (has_propagated && !order->is_proved) {
-            answer_uacme(order, hm_bytes_of_text("ok"));
-        }
-        return;
-    }
+    struct hm_acme_orders *orders = &https->orders;
     /* Another node may be able to reach the CA, and can take over immediately. */
-    order->silent_until[order->authority] = is_silent ? hm_wall_ms() + ORDER_MS : 0;
-    const char *words = result.size ? hm_buf_text(&result) : "no response from the CA";
+    orders->silent_until[order->authority] = is_silent ? hm_wall_ms() + ORDER_MS : 0;
+    const char *words = result->size ? hm_buf_text(result) : "no response from the CA";
+    bool has_certificate = strncmp(words, "-----BEGIN", 10) == 0;
+    bool is_not_due = order->renewal_check_at && !result->size;
+    if (!is_not_due) {
+        hm_order_slots_note_result(&orders->slots, &order->source, has_certificate);
+    }
     /* The record is gone if a certificate was added or removed meanwhile. */
     bool is_wanted = hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(order->site));
-    if (is_wanted && strncmp(words, "-----BEGIN", 10) == 0) {
-        hm_https_add_ordered(https, hm_buf_view(&result));
+    if (is_wanted && has_certificate) {
+        hm_https_add_ordered(https, order, hm_buf_view(result));
         words = hm_buf_text(&https->reply_text);
     }
-    if (is_wanted && order->renewal_check_at && (is_silent || !result.size)) {
-        (void)write_order(https, NULL, "%llu", (unsigned long long)order->renewal_check_at);
+    if (is_wanted && (is_not_due || (order->renewal_check_at && is_silent))) {
+        (void)write_order(https, order, NULL, "%llu", (unsigned long long)order->renewal_check_at);
     } else if (is_wanted && !https->write) {
         int size = (int)hm_min(strcspn(words, "\n"), 300);
-        (void)write_order(https, NULL, "%llu %u %s: %.*s",
+        (void)write_order(https, order, NULL, "%llu %u %s: %.*s",
                           (unsigned long long)(is_silent ? 0 : next_try(order, order->count)),
                           order->count - is_silent, hm_module_name(https->ctx)->text, size, words);
     }
-    if (order->is_by_dns) {
-        send_dns_step(https, true);
+    if (order->source.is_by_dns) {
+        send_dns_step(https, order, true);
     }
     close(order->opened);
     order->directory[0] = 0;
-    order->published = order->propagated_at = order->is_proved = 0;
+    orders->next = 0;
+}
+
+/* Serves the challenge of a running uacme, or ends its order. */
+static void advance_order(struct hm_https *https, struct hm_acme_order *order)
+{
+    HM_LOCAL_KEY(result);
+    hm_buf_reserve(&result, RESULT_BYTES); /* avoid stray copies of the key */
+    bool is_silent = hm_text_read_at(order->opened, "silence", &result);
+    if (is_silent || hm_text_read_at(order->opened, "result", &result) ||
+        hm_module_now(https->ctx) >= order->deadline) {
+        if (!https->write) { /* otherwise a later tick ends the order */
+            end_order(https, order, &result, is_silent);
+        }
+        return;
+    }
+    bool has_propagated = publish_challenge(https, order);
+    if (order->source.is_by_dns) {
+        send_dns_step(https, order, false);
+    } else if (has_propagated && !order->is_proved) {
+        answer_uacme(order, hm_bytes_of_text("ok"));
+    }
 }
 
 void hm_orders_stop(struct hm_https *https)
 {
-    struct hm_acme_order *order = &https->order;
-    const char *const command[] = {"/bin/rm", "-rf", order->directory, NULL};
-    pid_t pid;
-    hm_module_runner_free(order->runner);
-    order->runner = NULL;
-    if (order->directory[0]) {
+    hm_module_runner_free(https->orders.runner);
+    https->orders.runner = NULL;
+    HM_EACH(https->orders.slots.items, HM_ORDERS_MAX, order) {
+        const char *const command[] = {"/bin/rm", "-rf", order->directory, NULL};
+        pid_t pid;
+        if (!order->directory[0]) {
+            continue;
+        }
         close(order->opened);
-    }
-    if (order->directory[0] &&
-        hm_child_process_start(*command, command, environ, -1, -1, &pid) == 0) {
-        waitpid(pid, NULL, 0);
+        if (hm_child_process_start(*command, command, environ, -1, -1, &pid) == 0) {
+            waitpid(pid, NULL, 0);
+        }
     }
 }
 
@@ -737,25 +770,18 @@ static void forget_site(const struct hm_https *https)
     }
 }
 
-/* Claims a due order. The service is chosen at random, so that a service with many sites does
- * not starve the others. */
-static void claim_order(struct hm_https *https)
+/* Chooses a due order that may start, and sets the time of the next search. The service is chosen
+ * at random, so that a service with many sites does not starve the others. Returns false if there
+ * is no such order. */
+static bool choose_order(struct hm_https *https, struct hm_acme_order *chosen)
 {
-    struct hm_acme_order *order = &https->order;
+    struct hm_acme_orders *orders = &https->orders;
     const struct hm_module_record *authority, *record;
-    struct hm_bytes site, chosen = {0};
+    struct hm_bytes site;
     uint64_t seed = randombytes_random(), chance, least = UINT64_MAX;
     unsigned count;
-    HM_LOCAL_KEY(key);
-    forget_site(https);
-    if (!read_account(https, &key)) {
-        /* A CA that rejected the former account was recorded as unreachable. */
-        memset(order->silent_until, 0, sizeof order->silent_until);
-        make_account(https, hm_buf_view(&key));
-        return;
-    }
     const char *kind = HM_HTTPS_VHOST;
-    order->next = HM_NEVER;
+    orders->next = HM_NEVER;
     for (size_t cursor = 0; (record = hm_https_next(https, kind, &cursor, &site)) || !*kind;) {
         if (!record) { /* continue with the wildcards after the virtual hosts */
             kind = ON;
@@ -766,54 +792,97 @@ static void claim_order(struct hm_https *https)
             !(authority = hm_orders_authority(https, site))) {
             continue;
         }
-        size_t number = authority->index % HM_COUNT(order->silent_until);
-        hm_ms next = hm_max(next_order(https, site, &count), order->silent_until[number]);
-        order->next = hm_min(order->next, next);
-        if (next <= hm_wall_ms() && (chance = hm_hash(seed, record->value)) < least) {
+        struct hm_order_source source = describe_source(https, authority);
+        if (!hm_order_slots_admit(&orders->slots, site, &source)) {
+            continue;
+        }
+        size_t number = authority->index % HM_COUNT(orders->silent_until);
+        hm_ms next = hm_max(next_order(https, site, &count), orders->silent_until[number]);
+        orders->next = hm_min(orders->next, next);
+        if (next <= hm_wall_ms() && (chance = hm_hash(seed, record->value)) < least &&
+            hm_text_copy(site, chosen->site, sizeof chosen->site)) {
             least = chance;
-            chosen = site;
-            order->count = count + 1;
-            order->authority = number;
+            chosen->source = source;
+            chosen->count = count + 1;
+            chosen->authority = number;
         }
     }
-    if (!chosen.size || !hm_text_copy(chosen, order->site, sizeof order->site)) {
+    return least != UINT64_MAX;
+}
+
+static bool adds_certificate(const struct hm_https *https, const struct hm_acme_order *order)
+{
+    return !hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(order->site));
+}
+
+/* Claims a due order, which then runs in the free slot `order`. */
+static void claim_order(struct hm_https *https, struct hm_acme_order *order)
+{
+    struct hm_acme_orders *orders = &https->orders;
+    struct hm_acme_order chosen = {0};
+    HM_LOCAL_KEY(key);
+    forget_site(https);
+    if (!read_account(https, &key)) {
+        /* A CA that rejected the former account was recorded as unreachable. */
+        memset(orders->silent_until, 0, sizeof orders->silent_until);
+        make_account(https, hm_buf_view(&key));
         return;
     }
-    record = hm_https_find(https, HM_HTTPS_ORDER, chosen);
+    if (!choose_order(https, &chosen)) {
+        return;
+    }
+    *order = chosen;
+    struct hm_bytes site = hm_bytes_of_text(order->site);
+    const struct hm_module_record *record = hm_https_find(https, HM_HTTPS_ORDER, site);
     order->is_renewal = record && record->value.size && record->value.data[0] == '+';
-    order->pause_max = longest_pause(https, chosen);
-    if (!hm_https_has_room(https, !hm_https_find(https, HM_HTTPS_SITE, chosen))) {
-        (void)write_order(https, NULL, "%llu %u " HM_HTTPS_FULL,
+    order->pause_max = longest_pause(https, site);
+    bool is_new = adds_certificate(https, order);
+    size_t reserved = HM_SUM(orders->slots.items, HM_ORDERS_MAX, other,
+                             hm_order_is_active(other) && adds_certificate(https, other));
+    if (!hm_https_has_room(https, is_new)) {
+        (void)write_order(https, order, NULL, "%llu %u " HM_HTTPS_FULL,
                           (unsigned long long)next_try(order, order->count), order->count);
+    } else if (is_new && !hm_https_has_room(https, reserved + 1)) {
+        orders->next = HM_NEVER; /* until an active order ends, which may fail and leave room */
     } else {
         hm_ms next = hm_max(next_try(order, order->count - 1), hm_wall_ms() + ORDER_MS);
-        order->was_cut = hm_orders_is_running(hm_https_find(https, HM_HTTPS_ORDER, chosen));
+        order->was_cut = hm_orders_is_running(record);
         order->write =
-            write_order(https, NULL, "%llu %u %s" HM_PHRASE_ORDER_RUNNING, (unsigned long long)next,
-                        order->count, hm_module_name(https->ctx)->text);
+            write_order(https, order, NULL, "%llu %u %s" HM_PHRASE_ORDER_RUNNING,
+                        (unsigned long long)next, order->count, hm_module_name(https->ctx)->text);
     }
+}
+
+static bool may_claim(struct hm_https *https)
+{
+    bool is_writing =
+        https->write || HM_FIND(https->orders.slots.items, HM_ORDERS_MAX, order, order->write);
+    return !is_writing && hm_wall_ms() >= https->orders.next &&
+           hm_module_now(https->ctx) >= https->secret.spread_at && access(PROGRAM, X_OK) == 0 &&
+           hm_clock_compare(&https->clock, https->ctx) >= HM_CLOCK_UNDECIDED;
 }
 
 void hm_orders_tick(struct hm_https *https)
 {
+    struct hm_acme_orders *orders = &https->orders;
     /* If the clock stepped backward, reset the timers, which would otherwise be extended. */
-    if (hm_wall_ms() < https->order.ticked_at) {
-        https->order.next = 0;
+    if (hm_wall_ms() < orders->ticked_at) {
+        orders->next = 0;
     }
-    https->order.ticked_at = hm_wall_ms();
-    for (size_t i = 0; i < HM_COUNT(https->order.silent_until); i++) {
-        if (https->order.silent_until[i] > hm_wall_ms() + ORDER_MS) {
-            https->order.silent_until[i] = https->order.next = 0;
+    orders->ticked_at = hm_wall_ms();
+    for (size_t i = 0; i < HM_COUNT(orders->silent_until); i++) {
+        if (orders->silent_until[i] > hm_wall_ms() + ORDER_MS) {
+            orders->silent_until[i] = orders->next = 0;
         }
     }
-    if (https->write || https->order.request_id) {
-        return;
+    /* Claim first, so that the result of an order has a tick to reach the local records. */
+    struct hm_acme_order *free_slot = hm_order_slots_find_free(&orders->slots);
+    if (free_slot && may_claim(https)) {
+        claim_order(https, free_slot);
     }
-    if (https->order.directory[0]) {
-        end_order(https);
-    } else if (!https->order.write && hm_wall_ms() >= https->order.next &&
-               hm_module_now(https->ctx) >= https->secret.spread_at && access(PROGRAM, X_OK) == 0 &&
-               hm_clock_compare(&https->clock, https->ctx) >= HM_CLOCK_UNDECIDED) {
-        claim_order(https);
+    HM_EACH(orders->slots.items, HM_ORDERS_MAX, order) {
+        if (order->directory[0] && !order->request_id) {
+            advance_order(https, order);
+        }
     }
 }

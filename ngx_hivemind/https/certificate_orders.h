@@ -21,15 +21,15 @@
 void hm_orders_tick(struct hm_https *https);
 /* Call from the `written` hook. */
 void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_reply *answer);
-/* Aborts the running order and removes its directory. Call from the `fini` hook. */
+/* Aborts the running orders and removes their directories. Call from the `fini` hook. */
 void hm_orders_stop(struct hm_https *https);
 /* Call from the `role_reply` hook. Returns false if the reply belongs to another request. */
 bool hm_orders_answered(struct hm_https *https, uint64_t request_id, const struct hm_reply *reply);
 /* Returns true if a service or an automatic wildcard certificate needs the site's certificate. */
 bool hm_orders_is_wanted(const struct hm_https *https, struct hm_bytes site);
-/* Returns the change that records the CA of the running order, whose certificate expires at the
+/* Returns the change that records the CA of the order, whose certificate expires at the
  * Unix time `until_ms`. The change points into `arena`. */
-struct hm_module_change hm_orders_record_issuer(const struct hm_https *https, hm_ms until_ms,
+struct hm_module_change hm_orders_record_issuer(const struct hm_acme_order *order, hm_ms until_ms,
                                                 struct hm_arena *arena);
 /* Returns true if the site's certificate, which expires at `until_ms`, was ordered from a CA other
  * than the site's current CA. Returns false if the issuer is unknown. */

@@ -284,7 +284,7 @@ void hm_https_tick(struct hm_https *https)
             show_sites(https, &reading);
         }
         https->version = version;
-        https->order.next = 0;
+        https->orders.next = 0;
     }
     if (https->secret.is_ready) {
         hm_orders_tick(https);
@@ -342,10 +342,10 @@ bool hm_https_has_room(const struct hm_https *https, size_t more)
 
 /* Drops the names that belong to another CA. Otherwise an internal zone's CA could replace the
  * certificates of public sites. */
-static void drop_names_of_other_cas(const struct hm_https *https,
+static void drop_names_of_other_cas(const struct hm_https *https, const struct hm_acme_order *order,
                                     struct hm_certificate_names *names)
 {
-    struct hm_bytes site = hm_bytes_of_text(https->order.site);
+    struct hm_bytes site = hm_bytes_of_text(order->site);
     const struct hm_module_record *authority = hm_orders_authority(https, site);
     size_t retained_count = 0;
     for (size_t i = 0; i < names->count; i++) {
@@ -410,9 +410,9 @@ static void warn_of_earlier_expiry(const struct hm_https *https,
     }
 }
 
-/* Adds a certificate, and replies to `token`. If `ordered` is true, it is renewed automatically. */
+/* Adds a certificate, and replies to `token`. `order` is nullptr for an uploaded certificate. */
 static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint64_t token,
-                            bool ordered)
+                            const struct hm_acme_order *order)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, next);
@@ -431,8 +431,8 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
         hm_certificate_names(&certificate, &names);
         hm_https_seal(https, hm_buf_view(&text), &from_scratch);
     }
-    if (ordered) {
-        drop_names_of_other_cas(https, &names);
+    if (order) {
+        drop_names_of_other_cas(https, order, &names);
     }
     (void)hm_certificate_details(hm_buf_view(&text), &details);
     size_t more = HM_SUM(names.names, names.count, name,
@@ -442,7 +442,7 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     } else if (names.count && details.until_ms <= hm_wall_ms()) {
         hm_buf_printf(reply_text, "the certificate for %s expired on %.10s", names.names[0],
                       HM_TIME_TEXT(details.until_ms));
-    } else if (names.count && !ordered && details.from_ms > hm_wall_ms() + CLOCKS_APART_MS) {
+    } else if (names.count && !order && details.from_ms > hm_wall_ms() + CLOCKS_APART_MS) {
         hm_buf_printf(reply_text,
                       "the certificate for %s is not valid before %s. Add it after that time, or "
                       "correct this machine's clock",
@@ -460,13 +460,13 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     }
     hm_ms renewal_check_at = hm_orders_next_renewal_check(details.from_ms, details.until_ms),
           now = hm_wall_ms();
-    if (ordered && renewal_check_at <= now) { /* this would cause an endless renewal loop */
+    if (order && renewal_check_at <= now) { /* this would cause an endless renewal loop */
         renewal_check_at = now + hm_min((details.until_ms - details.from_ms) / 3, 86400000);
         hm_buf_printf(
             &next,
             "%llu 1 %s: the new certificate is already due for renewal: check the system clock",
             (unsigned long long)renewal_check_at, hm_module_name(https->ctx)->text);
-    } else if (ordered) {
+    } else if (order) {
         hm_buf_printf(&next, "%llu", (unsigned long long)renewal_check_at);
     }
     hm_buf_printf(reply_text, "added a certificate valid until %.10s",
@@ -500,8 +500,8 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     }
     size_t count = 2 * names.count;
     size_t written = 0;
-    if (ordered) {
-        changes[count++] = hm_orders_record_issuer(https, details.until_ms, &arena);
+    if (order) {
+        changes[count++] = hm_orders_record_issuer(order, details.until_ms, &arena);
     }
     if (count > CHANGES_MAX) {
         written = names.count;
@@ -511,12 +511,13 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     hm_https_write(https, token, changes + written, count - written);
 }
 
-void hm_https_add_ordered(struct hm_https *https, struct hm_bytes text)
+void hm_https_add_ordered(struct hm_https *https, const struct hm_acme_order *order,
+                          struct hm_bytes text)
 {
     HM_LOCAL(hm_buf, sealed);
     hm_https_seal(https, text, &sealed);
     hm_buf_clear(&https->reply_text);
-    add_certificate(https, hm_buf_view(&sealed), 0, true);
+    add_certificate(https, hm_buf_view(&sealed), 0, order);
 }
 
 static void remove_certificate(struct hm_https *https, const struct hm_role_request *request)
@@ -590,7 +591,7 @@ void hm_https_on_request(struct hm_https *https, const struct hm_role_request *r
     } else if (request->number == HM_NGINX_REQUEST_EXPORT) {
         export_certificate(https, request);
     } else if (request->number == HM_NGINX_REQUEST_ADD) {
-        add_certificate(https, request->body, request->token, false);
+        add_certificate(https, request->body, request->token, nullptr);
     } else if (request->number == HM_NGINX_REQUEST_REMOVE) {
         remove_certificate(https, request);
     } else if (request->number == HM_NGINX_REQUEST_RENEW) {

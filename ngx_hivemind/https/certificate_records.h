@@ -9,35 +9,17 @@
 #include "core/role_support/clock_check.h"
 #include "core/role_support/shared_secret.h"
 #include "ngx_hivemind/https/certificate.h"
+#include "ngx_hivemind/https/order_slots.h"
 #include "ngx_hivemind/routing/table_writer.h"
 
 #include <hivemind/base.h>
 #include <hivemind/federation.h>
 
-/* The ACME order that this node has claimed. */
-struct hm_acme_order {
+struct hm_acme_orders {
+    struct hm_order_slots slots;
     struct hm_module_runner *runner;
-    char directory[40]; /* uacme's in-memory directory; empty: no order is running */
-    int opened; /* descriptor of `directory`; anyone could recreate the path after its removal */
-    char site[HM_TABLE_VHOST_MAX + 1];
-    hm_ms next;             /* Unix time when the next order is due, unless records change */
-    hm_ms ticked_at;        /* Unix time of the last tick */
-    unsigned count;         /* attempts since the site's last certificate, including this one */
-    uint64_t write;         /* id of the write that claims the order; 0: none */
-    hm_ms deadline;         /* deadline of the order */
-    hm_ms pause_max;        /* maximum backoff after a failure */
-    hm_ms renewal_check_at; /* next renewal check if the certificate is not due yet; otherwise 0 */
-    bool is_renewal;        /* forced renewal of a valid certificate */
-    bool was_cut;     /* the site's last order was interrupted, and may have left a DNS record */
-    size_t authority; /* index of the order's CA in silent_until */
-    uint64_t ca_hash; /* identifies the order's CA in the record HM_HTTPS_ISSUER */
-    /* Challenge state. */
-    bool is_by_dns;
-    /* When the challenge should have propagated; 0: uacme has not provided a challenge yet. */
-    hm_ms propagated_at;
-    uint64_t request_id; /* id of the pending request to the dns role; 0: none */
-    uint64_t published;  /* log index of the challenge's record; 0: not committed yet */
-    bool is_proved;      /* the result of publishing the challenge was sent to uacme */
+    hm_ms next;      /* Unix time when the next order is due, unless records or slots change */
+    hm_ms ticked_at; /* Unix time of the last tick */
     /* Unix times until which this node leaves unreachable CAs to other nodes. Indexed by the log
      * index of the CA's record, modulo the array size. */
     hm_ms silent_until[16];
@@ -54,7 +36,7 @@ struct hm_https {
     uint64_t write; /* id of the pending write; 0: none */
     uint64_t token;
     struct hm_buf reply_text;
-    struct hm_acme_order order;
+    struct hm_acme_orders orders;
     struct hm_clock_check clock; /* a node with a skewed clock orders no certificates */
 };
 
@@ -107,7 +89,8 @@ bool hm_https_read_sealed(const struct hm_https *https, struct hm_bytes sealed,
 
 /* Stores a newly issued certificate, given as PEM text with its key. On failure, https->reply_text
  * contains the reason and https->write is 0. */
-void hm_https_add_ordered(struct hm_https *https, struct hm_bytes text);
+void hm_https_add_ordered(struct hm_https *https, const struct hm_acme_order *order,
+                          struct hm_bytes text);
 /* Writes the changes, then replies to the command with https->reply_text. */
 void hm_https_write(struct hm_https *https, uint64_t token, struct hm_module_change *changes,
                     size_t count);

@@ -455,7 +455,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     if (only->https.writer->changes.count) {
         only->sink.changed(only->sink.context);
     }
-    bool is_ordering = only->https.order.write || only->https.order.directory[0];
+    bool is_ordering = hm_order_slots_are_active(&only->https.orders.slots);
     only->last_tick_at = now;
     only->next_tick_at = now + (is_ordering ? ORDER_MS : FIGURES_MS);
     hm_module_wake(ctx, only->next_tick_at);

@@ -404,7 +404,7 @@ def test_certificate_orders_survive_failures_and_are_renewed(nginx_and_cluster, 
         until("it has its turn", lambda: visit(nginx, "new.example") == str(ports[1]), 60)
         ordered = len(re.findall(r"^m\d+\.", https("list"), re.M))
         cluster.publish(f"web {ports[0]} shop.example")
-        assert ordered < 20, ordered
+        assert ordered < 40, ordered  # five rounds of eight concurrent orders
 
         # One joins while the only one that has the key to certificates restarts, and makes another key.
         nginx.stop()  # first, so that it completes no order whose certificate the other nginx lacks

@@ -5,6 +5,7 @@ unit_tests += [
   ['ngx_expired', files('test_ngx_expired.c'), [ngx_table, node]],
   ['ngx_growth', files('test_ngx_growth.c'), [ngx_table, node]],
   ['ngx_notices', files('test_ngx_notices.c'), [ngx_table, node]],
+  ['ngx_orders', files('test_ngx_orders.c', '../../../ngx_hivemind/https/order_slots.c'), [base]],
   ['ngx_paths', files('test_ngx_paths.c'), [ngx_table, node]],
   ['ngx_retries', files('test_ngx_retries.c'), [ngx_table, base]],
   ['ngx_routes', files('test_ngx_routes.c'), [ngx_table, node]],
