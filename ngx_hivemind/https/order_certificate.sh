@@ -33,13 +33,28 @@ act() { timeout --foreground "$1" "${UACME:-/usr/bin/uacme}" -y -t EC -d 1 -h /b
 ask() { act 30 "$@" new || grep -q 'already exists' said; }
 register() { ask "$@" || { grep -q 'failed to create account' said && ask "$@"; }; } # another nginx node may register concurrently
 end_account() { printf '%s\n' "$KEY" | sed -n "$1p" >private/key.pem && grep -q BEGIN private/key.pem && act 10 deactivate; }
+# Before version 1.8.0, uacme aborts at a challenge without a token, such as dns-persist-01, and Let's Encrypt shuffles the
+# challenges in each response. No other error is repeated, because the CA limits the rate of failed validations.
+issue() {
+    for _ in 1 2 3 4 5 6; do
+        act 120 -- issue "$SITE"
+        code=$?
+        [ $code != 124 ] && [ ! -e proof ] && grep -q 'failed to parse challenge' said || break
+    done
+    if [ $code = 124 ] && [ -e proof ]; then # a CA such as step-ca leaves a failed challenge pending
+        echo "the CA did not validate the $PROOF challenge and issue the certificate within 2 minutes: check that $needed" >said
+    fi
+    return $code
+}
 name=${SITE#[*].}
+needed="the CA can reach port 80 of $name"
+[ "$PROOF" = http-01 ] || needed='the CA can reach the DNS servers of this cluster'
 to=result
 # All local users can read uacme's arguments, so pass EAB only if the CA has just requested it.
 if register || { [ "$EAB" ] && grep -qi external said && register -e "$EAB"; }; then
     [ ! "$EXPOSED" ] || (mkdir -p _former/private && cd _former && for lines in 6,10 11,15 16,20; do end_account $lines; done)
     [ ! "$HAS" ] || { mkdir "$name" && echo "$HAS" >"$name/cert.pem"; }
-    act 120 -- issue "$SITE" && cat "$name/cert.pem" "private/$name/key.pem" >said
+    issue && cat "$name/cert.pem" "private/$name/key.pem" >said
     [ $? = 1 ] && [ "$HAS" ] && : >said # renewal is not due
 else
     to=silence

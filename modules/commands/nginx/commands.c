@@ -232,8 +232,7 @@ static const struct hm_cli_option on_options[] = {
     {"directory", 'd', "URL",
      "ACME directory URL of the certificate authority (default: Let's Encrypt)"},
     {"eab", 'e', "FILE",
-     "File with the external account binding as KEYID:KEY, which CAs such as ZeroSSL and Google "
-     "require"},
+     "File with the external account binding as KEYID:KEY, which CAs such as ZeroSSL require"},
     {"zone", 'z', "ZONE", "Apply only to the virtual hosts in ZONE, which can be an internal zone"},
     {"wildcard", 'w', "ZONE",
      "Use one wildcard certificate for *.ZONE, validated through the cluster's DNS servers"},
