@@ -112,7 +112,8 @@ LAYERS = {
     "modules/extensions/containers": FOUNDATION + [ABI, "core/io", CLI, "modules/roles/host"],
     **{"modules/commands/" + name: ADMIN for name in ("lib", "doctor", "dns_admin", "nginx")},
     "modules/commands/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "core/service/site_declaration.h",
-                                              "ngx_hivemind/protocol/local_config.h"],
+                                              "ngx_hivemind/protocol/local_config.h", "ngx_hivemind/protocol/requests.h",
+                                              "modules/commands/nginx/certificate_problems.h"],
     "modules/commands/setup": ADMIN + RESTORE,
     "modules/static_binary": [ABI, CLI, "modules"],
     "docs/examples": [],  # only public headers, as in third-party code: <hivemind/module.h>, <hivemind/log.h>

@@ -1,5 +1,6 @@
 /* Reports the state and problems of each certificate, for `hivemind https list`, `doctor` and
  * the web UI. */
+#include "core/wire/feature.h"
 #include "ngx_hivemind/https/certificate_orders.h"
 #include "ngx_hivemind/protocol/requests.h"
 
@@ -10,6 +11,8 @@
 #include <string.h>
 
 #define STATE_UNUSED "unused: no service has this virtual host"
+
+constexpr hm_ms OVERDUE_MS_MAX = 14 * (hm_ms)86'400'000;
 
 static bool is_announced(const struct hm_https *https, struct hm_bytes site)
 {
@@ -23,6 +26,13 @@ static bool is_retired(const struct hm_https *https, struct hm_bytes site)
 {
     return hm_https_find(https, HM_HTTPS_ORDER, site) && !is_announced(https, site) &&
            !hm_orders_is_wanted(https, site);
+}
+
+/* Returns the last part of a certificate's lifetime, in which its expiry is a problem. Renewal
+ * begins at a third. */
+static hm_ms final_period(const struct hm_certificate_details *details)
+{
+    return (details->until_ms - details->from_ms) / 6;
 }
 
 /* Describes the certificate in `state`, and returns true if it has no problem. */
@@ -41,7 +51,7 @@ static bool describe_state(const struct hm_https *https, struct hm_bytes site,
         return true;
     }
     hm_ms left = details->until_ms > now ? details->until_ms - now : 0;
-    bool ends = left < (details->until_ms - details->from_ms) / 6;
+    bool ends = left < final_period(details);
     if (left == 0) {
         hm_buf_append_text(state, "has expired");
     } else if (!https->uses_certificates) {
@@ -59,11 +69,63 @@ static bool describe_state(const struct hm_https *https, struct hm_bytes site,
     return !ends && https->uses_certificates;
 }
 
+/* Returns true if nginx presents the wildcard certificate, which expires at `until_ms`, for the
+ * site. */
+static bool uses_wildcard(const struct hm_https *https, struct hm_bytes site,
+                          struct hm_bytes wildcard, hm_ms until_ms)
+{
+    const uint8_t *dot = memchr(site.data, '.', site.size);
+    struct hm_bytes suffix = {wildcard.data + 1, wildcard.size - 1};
+    if (!dot ||
+        !hm_bytes_equal(suffix, (struct hm_bytes){dot, site.size - (size_t)(dot - site.data)})) {
+        return false;
+    }
+    struct hm_certificate_details own;
+    const struct hm_module_record *record = hm_https_find(https, HM_HTTPS_SITE, site);
+    return !record || (hm_https_read_sealed(https, record->value, &own) &&
+                       own.until_ms < hm_min(until_ms, hm_wall_ms()));
+}
+
+/* Returns true if a site depends on the certificate for `name`, which expires at `until_ms`. */
+static bool is_needed(const struct hm_https *https, struct hm_bytes name, hm_ms until_ms)
+{
+    struct hm_name service;
+    struct hm_bytes site;
+    bool is_used = hm_module_vhost(https->ctx, name, &service);
+    for (size_t cursor = 0;
+         !is_used && name.data[0] == '*' && hm_https_next(https, HM_HTTPS_VHOST, &cursor, &site);) {
+        is_used = uses_wildcard(https, site, name, until_ms);
+    }
+    return is_used;
+}
+
+/* Returns true for an uploaded certificate that automatic HTTPS will replace in its last hour. */
+static bool awaits_replacement(const struct hm_https *https, struct hm_bytes site)
+{
+    return site.data[0] != '*' && hm_orders_authority(https, site) &&
+           !hm_https_find(https, HM_HTTPS_ORDER, site) && !hm_orders_lack_uacme(https, site);
+}
+
+/* Returns true if clients are refused, or soon will be. */
+static bool is_overdue(const struct hm_https *https, struct hm_bytes site,
+                       const struct hm_certificate_details *details)
+{
+    hm_ms now = hm_wall_ms();
+    /* Each reply from a node of release 2.1 would end the alert. */
+    if (hm_module_feature(https->ctx) < HM_FEATURE_3_0 ||
+        now + hm_min(final_period(details), OVERDUE_MS_MAX) <= details->until_ms) {
+        return false;
+    }
+    return (details->until_ms <= now || !awaits_replacement(https, site)) &&
+           is_needed(https, site, details->until_ms);
+}
+
 /* The codes for the texts `state` and `fix`. */
 struct problem_codes {
     bool lacks_uacme;
     bool is_unreadable;
     bool is_only_expiring;
+    bool is_overdue;
 };
 
 /* Appends a site to `list`. `fix` is a command, or "" if no action is needed. */
@@ -76,10 +138,11 @@ static void list_site(json_t *list, struct hm_bytes site, const char *issuer, hm
                   "state", hm_buf_text(state), "fix", fix, "ends", (json_int_t)(until_ms / 1000));
     if (*fix) {
         json_object_set_new(entry, "details",
-                            json_pack("{s:b, s:b, s:b}", HM_CERTIFICATE_KEY_LACKS_UACME,
+                            json_pack("{s:b, s:b, s:b, s:b}", HM_CERTIFICATE_KEY_LACKS_UACME,
                                       codes.lacks_uacme, HM_CERTIFICATE_KEY_UNREADABLE,
                                       codes.is_unreadable, HM_CERTIFICATE_KEY_ONLY_EXPIRING,
-                                      codes.is_only_expiring));
+                                      codes.is_only_expiring, HM_CERTIFICATE_KEY_OVERDUE,
+                                      codes.is_overdue));
     }
     json_array_append_new(list, entry);
 }
@@ -122,6 +185,7 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
         struct problem_codes codes = {
             .is_unreadable = !read,
             .is_only_expiring = read && https->uses_certificates && details.until_ms > hm_wall_ms(),
+            .is_overdue = read && is_overdue(https, site, &details),
         };
         if (hm_https_is_exposed(https, site)) {
             codes.is_only_expiring = false;

@@ -35,3 +35,5 @@ enum hm_nginx_request {
 #define HM_CERTIFICATE_KEY_LACKS_UACME   "lacks_uacme"
 #define HM_CERTIFICATE_KEY_UNREADABLE    "unreadable"
 #define HM_CERTIFICATE_KEY_ONLY_EXPIRING "only_expiring" /* the near expiry is the only problem */
+/* A site needs the certificate, which has expired or is about to. Since feature level 13. */
+#define HM_CERTIFICATE_KEY_OVERDUE "overdue"

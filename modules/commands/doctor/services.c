@@ -290,6 +290,9 @@ static bool is_diagnosed(const struct hm_doctor *doctor, const json_t *problem,
         return strcmp(hm_json_text_at(problem, "subject"), HM_NGINX_ROLE) == 0 &&
                hm_doctor_has_problem(doctor, "nginx-process");
     }
+    if (strcmp(kind, "certificate_expiring") == 0) {
+        return true; /* the check `certificates` follows, and names each site */
+    }
     if (strcmp(kind, "older_release") == 0) {
         return hm_doctor_has_problem(doctor, "releases");
     }

@@ -3,7 +3,9 @@
  * core/service/traffic_split.h and hivemind/sites.h. */
 #include "core/service/site_declaration.h"
 #include "core/service/traffic_split.h"
+#include "modules/commands/nginx/certificate_problems.h"
 #include "ngx_hivemind/protocol/local_config.h"
+#include "ngx_hivemind/protocol/requests.h"
 #include <hivemind/records.h>
 
 #include <hivemind/control.h>
@@ -195,7 +197,12 @@ static void list_local_config(struct hm_module_ctx *ctx, uint64_t, struct hm_byt
     }
 }
 
-static const struct hm_problem_source problems = {.outage = "all virtual hosts are down"};
+static const struct hm_problem_source problems = {
+    .outage = "all virtual hosts are down",
+    .request = HM_NGINX_REQUEST_CERTIFICATES,
+    .topic = "certificates",
+    .report = hm_certificate_problems_report,
+};
 
 const struct hm_control_hooks hm_nginx_control_hooks = {
     .abi = HM_ABI,

@@ -2,6 +2,7 @@
 module = {
   'sources': files(
     'admin.c',
+    'certificate_problems.c',
     'commands.c',
     'control_side.c',
     'exposure_check.c',

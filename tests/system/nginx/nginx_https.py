@@ -82,13 +82,13 @@ class Authority:
         path.write_text((self.dir / f"{file}.pem").read_text() + "".join(damage((self.dir / "middle.crt").read_text().splitlines(True))))
         return path
 
-    def postdate(self, file, start):
-        """Signs FILE.pem again, so that it is valid from `start` on; returns the path of the new one."""
+    def postdate(self, file, start, end="20991231000000Z"):
+        """Signs FILE.pem again, so that it is valid from `start` until `end`; returns the path of the new one."""
         (self.dir / "index").write_text("")
         (self.dir / "ca.conf").write_text("[own]\ndatabase=index\nserial=root.srl\nnew_certs_dir=.\npolicy=any\ncopy_extensions=copy\n[any]\ncommonName=supplied\n")
         self.run("x509", "-x509toreq", "-in", f"{file}.crt", "-key", f"{file}.key", "-copy_extensions", "copy", "-out", "request")
         self.run("ca", "-batch", "-notext", "-config", "ca.conf", "-name", "own", "-cert", "root.pem", "-keyfile", "root.key", "-md", "sha256",
-                 "-startdate", start, "-enddate", "20991231000000Z", "-in", "request", "-out", "later.pem")
+                 "-startdate", start, "-enddate", end, "-in", "request", "-out", "later.pem")
         path = self.dir / "later.pem"
         path.write_text(path.read_text() + (self.dir / f"{file}.key").read_text())
         return path
