@@ -23,7 +23,7 @@ from model_steps import Step, apply_step, count_control_nodes
 SAVED_SCENARIOS = sorted(pathlib.Path(__file__).with_name("scenarios").glob("*.txt"))
 FULL_TIER_SCENARIOS = sorted(pathlib.Path(__file__).with_name("scenarios").glob("full/*.txt"))
 SETTLE_S = 30
-ALERT_END_S = 60  # the longest time for which a problem must be gone before its alert ends (alerts.md)
+ALERT_END_S = 100  # the longest time for which a problem must be gone before its alert ends (alerts.md)
 
 
 class Violation(Exception):

@@ -88,6 +88,21 @@ def test_the_webhook_guide_works_on_a_plain_host():
         server.shutdown()
 
 
+def test_the_script_of_the_guide_fails_at_a_redirect():
+    class Redirect(Webhook):
+        def send_response(self, _):
+            super().send_response(301)
+            self.send_header("Location", "/moved")
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Redirect) as server:
+        server.received = []
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        script = re.search(r"```sh\n(.*?)```", GUIDE, re.S)[1].replace("https://hooks.example.org", f"http://127.0.0.1:{server.server_port}")
+        done = subprocess.run(["sh", "-c", script], input="{}", capture_output=True, text=True, check=False)
+        server.shutdown()
+    assert server.received == [{}] and done.returncode != 0 and "redirects" in done.stderr, done
+
+
 def test_exec_skips_the_past_and_survives_failures():
     with Cluster() as cluster:
         node = Observer(cluster).add("h1", "host")
@@ -271,7 +286,7 @@ def test_a_crash_loop_sends_one_alert():
         def crash_repeatedly():
             while not stop.is_set():
                 run_ok(host, "withdraw", "shop")
-                stop.wait(3)
+                stop.wait(4)  # the second outage alerts; a third would begin a series, whose alert ends much later
                 run_ok(host, "announce", "shop", 80)
                 stop.wait(1.5)
 
@@ -284,6 +299,30 @@ def test_a_crash_loop_sends_one_alert():
                 stop.set()
             loop.result()
             expect("-service_down:shop")
+
+
+@pytest.mark.full
+def test_a_series_of_short_outages_sends_one_alert():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        host, stop = observer.add("h1", "host"), threading.Event()
+        force(observer.node, site("shop.test", "shop"))
+
+        def fail_repeatedly():
+            """The recoveries are longer than the delay of `problem_ended`, and empty the leaky bucket."""
+            for _ in range(5):
+                run_ok(host, "withdraw", "shop")
+                stop.wait(3.5)
+                run_ok(host, "announce", "shop", 80)
+                stop.wait(18)
+
+        run_ok(host, "announce", "shop", 80)
+        with watch_problems(observer.node) as expect, concurrent.futures.ThreadPoolExecutor() as pool:
+            loop = pool.submit(fail_repeatedly)
+            expect("+service_down:shop")
+            loop.result()
+            run_ok(host, "announce", "probe", "9", "--check", "tcp")
+            expect("+service_down:probe")  # an end or a second alert would arrive earlier
 
 
 @pytest.mark.full

@@ -5,16 +5,20 @@
 
 #include <string.h>
 
-#define DELAY_MS  5000u
-#define SURVEY_MS 1000u
+#define DELAY_MS      5000u
+#define SLOW_DELAY_MS 15000u
+#define SURVEY_MS     1000u
 
-/* Makes a survey for each character; '#' shows the problem. Returns true if the level got full. */
+/* Makes a survey for each character; '#' shows the problem, and 'w' shows the problem with the long
+ * delay. Returns true if the level got full. */
 static bool run_surveys(struct hm_problem_levels *levels, const char *pattern, unsigned repeats)
 {
     bool was_full = false;
     for (size_t i = 0; i < repeats * strlen(pattern); i++) {
         if (pattern[i % strlen(pattern)] == '#') {
             hm_problem_levels_observe(levels, "shop", DELAY_MS);
+        } else if (pattern[i % strlen(pattern)] == 'w') {
+            hm_problem_levels_observe(levels, "shop", SLOW_DELAY_MS);
         }
         hm_problem_levels_advance(levels, SURVEY_MS);
         const struct hm_problem_level *problem = hm_problem_levels_find(levels, "shop");
@@ -38,12 +42,76 @@ TEST(test_a_problem_that_exists_most_of_the_time_alerts)
     assert_true(alerts("####...", 5));
 }
 
+/* Returns true if one of the outages, which are `gap_s` apart, fills the level. */
+static bool run_outages(struct hm_problem_levels *levels, const char *outage, unsigned count,
+                        unsigned gap_s)
+{
+    bool was_full = false;
+    for (unsigned i = 0; i < count; i++) {
+        was_full |= run_surveys(levels, outage, 1);
+        run_surveys(levels, ".", gap_s);
+    }
+    return was_full;
+}
+
+static bool outages_alert(const char *outage, unsigned count, unsigned gap_s)
+{
+    HM_LOCAL(hm_problem_levels, levels);
+    return run_outages(&levels, outage, count, gap_s);
+}
+
+static bool is_recurring(const struct hm_problem_levels *levels)
+{
+    return hm_problem_level_is_recurring(hm_problem_levels_find(levels, "shop"));
+}
+
 TEST(test_occasional_restarts_never_alert)
 {
     assert_false(alerts("#####", 1));
-    assert_false(alerts("###.............", 100));
     assert_false(alerts("###..........", 2));
-    assert_false(alerts("#.....", 100));
+    assert_false(outages_alert("####", 50, 100));
+}
+
+TEST(test_a_series_of_outages_alerts)
+{
+    assert_true(outages_alert("####", 3, 46));
+    assert_true(outages_alert("###", 3, 99));
+    assert_true(outages_alert("#", 11, 30));
+    assert_true(outages_alert("w###", 3, 46));
+}
+
+TEST(test_a_deployment_and_its_rollback_are_no_series)
+{
+    assert_false(outages_alert("####", 2, 46));
+    assert_false(outages_alert("#w#w#", 2, 46));
+}
+
+TEST(test_three_short_restarts_are_no_series)
+{
+    assert_false(outages_alert("##", 3, 10));
+}
+
+TEST(test_problems_with_the_long_delay_form_no_series)
+{
+    assert_false(outages_alert("wwwwwwww", 10, 60));
+    assert_false(outages_alert("#wwwwwww", 3, 60));
+}
+
+TEST(test_an_outage_with_its_own_alert_is_not_part_of_a_series)
+{
+    HM_LOCAL(hm_problem_levels, levels);
+    assert_true(run_outages(&levels, "########", 3, 30));
+    assert_false(is_recurring(&levels));
+    assert_false(run_outages(&levels, "####", 2, 30));
+}
+
+TEST(test_a_series_ends_after_100_quiet_seconds)
+{
+    HM_LOCAL(hm_problem_levels, levels);
+    run_outages(&levels, "####", 3, 99);
+    assert_true(is_recurring(&levels));
+    run_surveys(&levels, ".", 1);
+    assert_null(hm_problem_levels_find(&levels, "shop"));
 }
 
 TEST(test_a_long_pause_between_surveys_does_not_count_as_an_outage)
@@ -51,5 +119,7 @@ TEST(test_a_long_pause_between_surveys_does_not_count_as_an_outage)
     HM_LOCAL(hm_problem_levels, levels);
     run_surveys(&levels, "###", 1);
     hm_problem_levels_advance(&levels, 30000);
-    assert_null(hm_problem_levels_find(&levels, "shop"));
+    const struct hm_problem_level *problem = hm_problem_levels_find(&levels, "shop");
+    assert_true(problem->level == 0);
+    assert_int_equal(problem->series.total_ms, 3 * SURVEY_MS);
 }

@@ -10,6 +10,10 @@
  * state. The limit keeps a long interval from passing for an outage. */
 #define UNOBSERVED_MS_MAX 1000u
 
+/* A deployment and its rollback are two outages, and must send no alert. */
+constexpr unsigned SERIES_COUNT_MIN = 3;
+constexpr hm_ms SERIES_GAP_MS = 100'000;
+
 static struct hm_problem_level *find_level(const struct hm_problem_levels *levels,
                                            struct hm_bytes id)
 {
@@ -37,6 +41,40 @@ void hm_problem_levels_observe(struct hm_problem_levels *levels, const char *id,
     problem->delay_ms = delay_ms;
 }
 
+bool hm_problem_level_is_recurring(const struct hm_problem_level *problem)
+{
+    return problem && problem->series.count >= SERIES_COUNT_MIN &&
+           problem->series.total_ms >= HM_PROBLEM_OUTAGE_DELAY_MS;
+}
+
+/* The problem has existed for `present_ms` of the last `elapsed_ms`. */
+static void advance_series(struct hm_problem_level *problem, hm_ms elapsed_ms, hm_ms present_ms)
+{
+    struct hm_outage_series *series = &problem->series;
+    bool has_outage_delay = problem->delay_ms == HM_PROBLEM_OUTAGE_DELAY_MS;
+    bool is_outage = problem->is_present && has_outage_delay;
+    if (is_outage && series->current == HM_OUTAGE_UNCOUNTED) {
+        series->current = HM_OUTAGE_COUNTED;
+        series->count++;
+    }
+    if (has_outage_delay && series->current == HM_OUTAGE_COUNTED) {
+        series->total_ms += present_ms;
+    }
+    if (!problem->is_present) {
+        series->current = HM_OUTAGE_UNCOUNTED;
+    }
+    series->quiet_ms = is_outage ? 0 : series->quiet_ms + elapsed_ms;
+    if (series->quiet_ms >= SERIES_GAP_MS) {
+        *series = (struct hm_outage_series){0};
+    } else if (hm_problem_level_is_recurring(problem)) {
+        if (is_outage) {
+            problem->level = 1;
+        }
+    } else if (problem->is_present && problem->level >= 1) {
+        *series = (struct hm_outage_series){.current = HM_OUTAGE_EXCLUDED};
+    }
+}
+
 static void advance_level(struct hm_problem_level *problem, hm_ms elapsed_ms)
 {
     bool is_new = !problem->was_present && problem->level == 0;
@@ -53,6 +91,7 @@ static void advance_level(struct hm_problem_level *problem, hm_ms elapsed_ms)
     } else if (problem->level > 1) {
         problem->level = 1;
     }
+    advance_series(problem, elapsed_ms, present_ms);
     problem->was_present = problem->is_present;
     problem->is_present = false;
 }
@@ -64,7 +103,7 @@ void hm_problem_levels_advance(struct hm_problem_levels *levels, hm_ms elapsed_m
     levels->by_id = (struct hm_index){0};
     HM_EACH(levels->items, levels->count, problem) {
         advance_level(problem, elapsed_ms);
-        if (problem->was_present || problem->level > 0) {
+        if (problem->was_present || problem->level > 0 || problem->series.count > 0) {
             hm_index_add(&levels->by_id, hm_hash(0, problem->id), (uint32_t)kept);
             levels->items[kept++] = *problem;
         } else {

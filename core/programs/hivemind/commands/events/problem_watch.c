@@ -12,7 +12,7 @@
 
 /* How long a change must last. Elections, restarts, stalls and first health checks need the longer
  * delay of a start. The longer delay of an end outlasts the short runs of a crash loop. */
-#define START_MS      5000u
+#define START_MS      HM_PROBLEM_OUTAGE_DELAY_MS
 #define SLOW_START_MS 15000u
 #define END_MS        5000u
 #define SLOW_END_MS   15000u
@@ -46,7 +46,8 @@ static uint64_t read_cpu_us(void)
 static bool is_changing(const struct hm_problem_watch *watch)
 {
     return json_object_size(watch->ending) > 0 ||
-           HM_FIND(watch->levels.items, watch->levels.count, problem, problem->level < 1);
+           HM_FIND(watch->levels.items, watch->levels.count, problem,
+                   problem->level < 1 && (problem->was_present || problem->level > 0));
 }
 
 static hm_ms choose_pause(const struct hm_problem_watch *watch)
@@ -100,7 +101,9 @@ static bool confirm_end(const struct survey_round *round, const char *id, const 
 {
     const json_t *earlier = json_object_get(round->ending, id);
     hm_ms since = earlier ? (hm_ms)json_integer_value(earlier) : round->started_at;
-    if (earlier && round->watch->surveyed_at >= since + choose_end_delay(problem)) {
+    bool may_recur =
+        hm_problem_level_is_recurring(hm_problem_levels_find(&round->watch->levels, id));
+    if (earlier && !may_recur && round->watch->surveyed_at >= since + choose_end_delay(problem)) {
         return true;
     }
     json_object_set_new(round->watch->ending, id, json_integer((json_int_t)since));
