@@ -90,6 +90,15 @@ enum hm_claim_obstacle {
 
 enum hm_claim_obstacle hm_phrase_decode_claim_obstacle(struct hm_bytes reason);
 
+/* The reason begins with the first refused name of the service. This phrase precedes the other
+ * names, which are separated by ", " and end at the next ";". */
+#define HM_PHRASE_ALSO_REFUSED "; also refused: "
+
+/* Returns the list after HM_PHRASE_ALSO_REFUSED, which points into `reason` and may be empty. */
+struct hm_bytes hm_phrase_find_other_refused(struct hm_bytes reason);
+/* Returns true if the reason names this virtual host as refused. */
+bool hm_phrase_refuses_vhost(struct hm_bytes reason, struct hm_bytes vhost);
+
 /* ---- shell scripts ---- */
 
 /* The scripts repeat these phrases; tests/system/install/test_script_phrases.py compares the

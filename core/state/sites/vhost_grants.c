@@ -41,7 +41,7 @@ const struct hm_record *hm_state_find_vhost(const struct hm_state *state, struct
 
 #define REFUSALS_MAX 256u
 /* Space reserved in a reason for the text that follows the list of other virtual hosts. */
-#define REST_BYTES sizeof "; also refused: 1000 more; earlier virtual hosts are kept"
+#define REST_BYTES sizeof(HM_PHRASE_ALSO_REFUSED "1000 more; earlier virtual hosts are kept")
 
 /* Returns true if the virtual host is reserved and this claim is not entitled to it. */
 static bool is_reserved_against(const struct hm_state *state,
@@ -134,11 +134,11 @@ append_other_rejected_vhosts(const struct hm_state *state, const struct hm_allow
             continue;
         }
         used += (size_t)snprintf(reason + used, HM_REASON_BYTES - used, "%s%.*s",
-                                 named++ ? ", " : "; also refused: ", HM_TEXT(key));
+                                 named++ ? ", " : HM_PHRASE_ALSO_REFUSED, HM_TEXT(key));
     }
     if (more) {
         snprintf(reason + used, HM_REASON_BYTES - used, "%s%u more",
-                 named ? ", " : "; also refused: ", more);
+                 named ? ", " : HM_PHRASE_ALSO_REFUSED, more);
     }
 }
 

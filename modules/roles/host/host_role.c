@@ -416,7 +416,12 @@ static void report_refusal(struct hm_module_ctx *ctx, const char *key,
 {
     enum hm_claim_obstacle obstacle = hm_phrase_decode_claim_obstacle(refusal);
     const uint8_t *end = memchr(refusal.data, ';', refusal.size);
-    struct hm_bytes why = {refusal.data, end ? (size_t)(end - refusal.data) : refusal.size};
+    struct hm_bytes others = hm_phrase_find_other_refused(refusal);
+    HM_LOCAL(hm_buf, why);
+    hm_buf_append(&why, refusal.data, end ? (size_t)(end - refusal.data) : refusal.size);
+    if (others.size) {
+        hm_buf_printf(&why, " (also refused: %.*s)", HM_TEXT(others));
+    }
     struct hm_bytes site = hm_text_word(&refusal);
     bool is_own = hm_host_service_has_vhost(service, site);
     if (is_own && obstacle == HM_CLAIM_OBSTACLE_RESERVED) {
@@ -436,6 +441,59 @@ static void report_refusal(struct hm_module_ctx *ctx, const char *key,
     }
 }
 
+static bool lists_refused_vhost(const struct hm_service *instance,
+                                const struct hm_claim_refusal *refusal)
+{
+    return hm_name_equal_nocase(&instance->name, &refusal->service) &&
+           HM_FIND(instance->vhosts, instance->vhosts_count, vhost,
+                   hm_phrase_refuses_vhost(refusal->reason, vhost->name));
+}
+
+static void report_instance_refusal(const struct hm_host *host,
+                                    const struct hm_host_service *instance,
+                                    const struct hm_claim_refusal *refusal)
+{
+    const char *container = hm_host_container(instance);
+    char key[300];
+    struct hm_bytes words = hm_bytes_of_text(container ? container : "service ");
+    struct hm_bytes kind = hm_text_word(&words);
+    struct hm_bytes name = container ? hm_text_word(&words) /* omit the engine */
+                                     : hm_name_bytes(&refusal->service);
+    snprintf(key, sizeof key, "failing %.*s %.*s", HM_TEXT(kind), HM_TEXT(name));
+    report_refusal(host->ctx, key, &instance->service, container, refusal->reason);
+}
+
+/* Instances of one service have the same status field if they have the same container, or none. */
+static bool shares_field(const struct hm_host_service *a, const struct hm_host_service *b)
+{
+    const char *first = hm_host_container(a);
+    const char *second = hm_host_container(b);
+    return first && second ? strcmp(first, second) == 0 : first == second;
+}
+
+/* Reports a refusal for each instance that lists a refused name. */
+static void report_service_refusal(const struct hm_host *host,
+                                   const struct hm_claim_refusal *refusal)
+{
+    struct hm_host_service **instances = host->settings.services.items;
+    size_t count = host->settings.services.count;
+    bool is_reported = false;
+    for (size_t i = 0; i < count; i++) {
+        if (lists_refused_vhost(&instances[i]->service, refusal) &&
+            !HM_FIND(instances, i, earlier,
+                     shares_field(*earlier, instances[i]) &&
+                         lists_refused_vhost(&(*earlier)->service, refusal))) {
+            report_instance_refusal(host, instances[i], refusal);
+            is_reported = true;
+        }
+    }
+    struct hm_host_service **first = HM_FIND(
+        instances, count, one, hm_name_equal_nocase(&(*one)->service.name, &refusal->service));
+    if (!is_reported && first) { /* the reason has shortened a long name */
+        report_instance_refusal(host, *first, refusal);
+    }
+}
+
 /* Adds a status field for each service or container with a rejected virtual host. */
 static void report_refusals(const struct hm_host *host)
 {
@@ -446,19 +504,9 @@ static void report_refusals(const struct hm_host *host)
         return;
     }
     HM_EACH(message.refusals.refusals, message.refusals.refusals_count, refusal) {
-        struct hm_host_service **own =
-            HM_FIND(host->settings.services.items, host->settings.services.count, one,
-                    hm_name_equal_nocase(&(*one)->service.name, &refusal->service));
-        const char *container = own ? hm_host_container(*own) : NULL;
-        char key[300];
-        struct hm_bytes words = hm_bytes_of_text(container ? container : "service ");
-        struct hm_bytes kind = hm_text_word(&words);
-        struct hm_bytes name = container ? hm_text_word(&words) /* omit the engine */
-                                         : hm_name_bytes(&refusal->service);
-        snprintf(key, sizeof key, "failing %.*s %.*s", HM_TEXT(kind), HM_TEXT(name));
-        if (own) {
-            report_refusal(host->ctx, key, &(*own)->service, container, refusal->reason);
-        } else if (refusal->service.size == 0) { /* the whole host was rejected */
+        if (refusal->service.size) {
+            report_service_refusal(host, refusal);
+        } else { /* the whole host was rejected */
             hm_module_status_field(
                 host->ctx, "failing virtual hosts",
                 "this host has reached the limit of %u virtual hosts; # announce the "

@@ -42,6 +42,17 @@ def test_labels_configure_site_settings_and_udp():
         until("the UDP port is served", lambda: services(node, "sip") == {ports[2]: "served"})
 
 
+def test_each_container_that_lists_a_refused_name_is_reported():
+    ports = free_ports(4)
+    with machine() as (_, node, engine):
+        labels = "--vhost other.corp.internal", "--vhost shop.corp.internal", "--vhost shop.corp.internal --internal", "--vhost z.corp.internal --internal"
+        for number, (port, label) in enumerate(zip(ports, labels)):
+            engine.run(f"shop-{number}", port, {"hivemind": f"shop {label}"})
+        until("the holder and the waiting containers are reported",
+              lambda: {key for key in node.facts() if key.startswith("failing")} == {f"failing container shop-{number}" for number in (1, 2, 3)})
+        assert "(also refused: z.corp.internal)" in node.facts()["failing container shop-3"]
+
+
 def test_labels_define_the_services_of_a_container():
     ports = free_ports(12)
     with machine() as (cluster, node, engine):

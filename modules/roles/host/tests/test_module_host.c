@@ -1,4 +1,5 @@
 /* Tests the host role: published configs, rejected requests and restarts. */
+#include "core/wire/legacy_phrases.h"
 #include "modules/roles/host/host.h"
 #include "modules/roles/host/tests/host_steps.h"
 
@@ -234,6 +235,32 @@ TEST(only_granted_virtual_hosts_are_requested)
     /* Once the new virtual host is granted, it replaces the previous ones. */
     announce_for(&ctx, "web", 80, 0, "new.example");
     expect_services(&ctx, "web:81, web:80 new.example");
+    fixture_fini(&ctx);
+}
+
+TEST(the_status_names_every_refused_virtual_host_of_a_service)
+{
+    struct hm_module_ctx ctx;
+    struct hm_claim_refusal refusal = {
+        .service = hm_name_of("web"),
+        .reason = hm_bytes_of_text(
+            "a.example belongs to service blog, which is offline; to claim it, use --take-over; "
+            "also refused: b.example, c.example; earlier virtual hosts are kept")};
+    start(&ctx, NEEDED);
+    announce_for(&ctx, "web", 80, 0, "granted.example");
+    announce_for(&ctx, "web", 81, 0, "a.example");
+    announce_for(&ctx, "web", 82, 0, "b.example");
+    refuse(&ctx, &(struct hm_refusals){.refusals = &refusal, .refusals_count = 1});
+    ctx.module->status(&ctx);
+    const char *field = strstr(fixture_text(&ctx.details),
+                               "failing service web=a.example belongs to service blog, which is "
+                               "offline (also refused: b.example, c.example); "
+                               "hivemind announce web 0 --vhost 'a.example' --take-over");
+    assert_non_null(field);
+    assert_null(strstr(field + 1, "failing service web"));
+    assert_true(hm_phrase_refuses_vhost(refusal.reason, hm_bytes_of_text("b.example")));
+    assert_true(hm_phrase_refuses_vhost(refusal.reason, hm_bytes_of_text("c.example")));
+    assert_false(hm_phrase_refuses_vhost(refusal.reason, hm_bytes_of_text("blog")));
     fixture_fini(&ctx);
 }
 
