@@ -487,6 +487,8 @@ def test_init_preserves_a_manual_tls_configuration():
         one.run("mv /etc/nginx/conf.d/own.conf /etc/nginx/conf.d/own.off; cp /srv/own.conf /etc/nginx/own.bak")
         one.run("systemctl stop nginx; hivemind init")
         assert "listen 443" in one.read(sites), "files that nginx does not read have no say"
+        output = one.run(f"rm {sites}; hivemind init").stdout
+        assert "listen 443" in one.read(sites), f"the running nginx held the port only for the deleted file: {output}"
         one.write(sites, re.sub(r".*443.*\n", "", one.read(sites)))
         one.write(sites, one.read(sites).replace("listen 80;", "listen 443 ssl;\n    listen 8443 ssl;\n    ssl_reject_handshake on;\n    listen 80;", 1))
         one.run("hivemind init")

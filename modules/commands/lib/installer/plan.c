@@ -8,6 +8,7 @@
 #include "core/node/control/restore.h"
 #include "core/programs/hivemind/local_system/generated_file.h"
 #include "core/programs/hivemind/local_system/systemd.h"
+#include "modules/commands/lib/installed_software/process_age.h"
 #include "modules/commands/lib/installer/node_keys.h"
 
 #include <glob.h>
@@ -419,16 +420,41 @@ static uint16_t find_http_port(const char *sites)
     return port > 0 && port <= UINT16_MAX ? (uint16_t)port : HTTP_PORT;
 }
 
+/* Returns true if a reload of the nginx with this master process can reuse the socket. A socket at
+ * a specific address would make the reload fail. */
+static bool is_reusable(const struct hm_port_owner *owner, int master)
+{
+    HM_LOCAL(hm_buf, stat);
+    int parent;
+    uint64_t start_ticks;
+    if (master == 0 ||
+        !hm_addr_same_ip(&owner->addr, &(struct hm_addr){.family = owner->addr.family})) {
+        return false;
+    }
+    return owner->pid == master ||
+           (hm_text_read_proc(owner->pid, "stat", &stat) &&
+            hm_process_parse_stat(hm_buf_text(&stat), &parent, &start_ticks) && parent == master);
+}
+
+/* Until its next reload, nginx holds the port of a server that its configuration no longer has. */
+static bool is_tls_port_available(const struct hm_setup_plan *plan)
+{
+    struct hm_port_owner owners[HM_PORT_OWNERS_MAX];
+    size_t count = hm_port_owners(443, owners, HM_COUNT(owners));
+    int master = hm_nginx_find_master(&plan->nginx);
+    return !plan->listeners.is_tls_port_used &&
+           !HM_FIND(owners, count, owner, !is_reusable(owner, master));
+}
+
 /* Returns true if the generated configuration may use port 443. It may not if nginx already
  * serves other sites there, which would lose their default server. While nginx is stopped, as
  * during `join --move`, a free port proves nothing, so nginx's configuration counts, too. */
 static bool may_have_https(const struct hm_setup_plan *plan)
 {
-    struct hm_port_owner owner;
     HM_LOCAL(hm_buf, text);
     (void)hm_text_read(plan->nginx.files.sites, &text);
-    bool is_free = !plan->listeners.is_tls_port_used && hm_port_owners(443, &owner, 1) == 0;
-    return plan->http_port == HTTP_PORT && (is_free || strstr(hm_buf_text(&text), "listen 443"));
+    return plan->http_port == HTTP_PORT &&
+           (is_tls_port_available(plan) || strstr(hm_buf_text(&text), "listen 443"));
 }
 
 static void choose_listeners(struct hm_setup_plan *plan)
