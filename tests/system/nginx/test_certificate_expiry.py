@@ -11,7 +11,7 @@ from cluster import Cluster, hivemind, until
 from nginx_acme import DAY, add_nginx, https
 from nginx_https import Authority, reload
 
-pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module", "uacme")]
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.needs("nginx_module", "uacme")]
 
 
 def test_only_an_overdue_certificate_that_a_site_needs_is_a_problem():
