@@ -1,21 +1,18 @@
 #include "core/conf/networks.h"
 
+#include "core/base/text_set.h"
 #include "core/conf/value.h"
 
 #include <limits.h>
 
-struct network {
-    struct hm_addr addr;
-    unsigned bits;
-    bool is_address; /* listed without a prefix length, which also admits a default gateway */
-};
-
 /* The networks of the keyword `private`, besides the loopback addresses. */
-static const struct network private_networks[] = {
+static const struct hm_network private_networks[] = {
     {{.family = 4, .ip = {10}}, 8},         {{.family = 4, .ip = {172, 16}}, 12},
     {{.family = 4, .ip = {192, 168}}, 16},  {{.family = 4, .ip = {169, 254}}, 16},
     {{.family = 4, .ip = {100, 64}}, 10},   {{.family = 6, .ip = {0xfc}}, 7},
     {{.family = 6, .ip = {0xfe, 0x80}}, 10}};
+static const struct hm_network loopback_networks[] = {{{.family = 4, .ip = {127}}, 8},
+                                                      {{.family = 6, .ip = {[15] = 1}}, 128}};
 
 static unsigned read_first_16_bits(const struct hm_addr *addr)
 {
@@ -28,7 +25,7 @@ bool hm_networks_is_private(const struct hm_addr *addr)
 {
 #pragma GCC unroll 16
     for (size_t i = 0; i < HM_COUNT(private_networks); i++) {
-        const struct network *network = &private_networks[i];
+        const struct hm_network *network = &private_networks[i];
         unsigned shift = 16 - network->bits;
         if (addr->family == network->addr.family &&
             read_first_16_bits(addr) >> shift == read_first_16_bits(&network->addr) >> shift) {
@@ -100,23 +97,37 @@ bool hm_networks_is_private_reverse(uint8_t family, const struct hm_bytes *label
            is_private_with_first_16_bits(family, first | ((1u << open_bits) - 1));
 }
 
-static enum hm_network_match find_in_item(struct hm_bytes item, const struct hm_addr *addr)
+/* Returns false if the item is neither an address nor a CIDR prefix. */
+static bool parse_network(struct hm_bytes item, struct hm_network *out)
 {
     char text[HM_ADDR_TEXT_BYTES];
-    struct hm_addr network;
+    struct hm_addr addr;
     int64_t bits;
+    (void)hm_text_copy(item, text, sizeof text);
+    if (hm_addr_parse(text, 0, &addr) && addr.port == 0) {
+        *out = hm_network_of_address(&addr);
+        return true;
+    }
+    if (!hm_conf_read_prefix(text, &addr, &bits) || bits == 0) {
+        return false;
+    }
+    *out = (struct hm_network){addr, (unsigned)bits};
+    return true;
+}
+
+static enum hm_network_match find_in_item(struct hm_bytes item, const struct hm_addr *addr)
+{
+    struct hm_network network;
     if (hm_text_is(item, "private")) {
         return addr && hm_networks_is_private(addr) ? HM_MATCH_NETWORK : HM_MATCH_NONE;
     }
-    (void)hm_text_copy(item, text, sizeof text);
-    if (hm_addr_parse(text, 0, &network) && network.port == 0) {
-        return addr && hm_addr_same_ip(&network, addr) ? HM_MATCH_ADDRESS : HM_MATCH_NONE;
-    }
-    if (!hm_conf_read_prefix(text, &network, &bits) || bits == 0) {
+    if (!parse_network(item, &network)) {
         return HM_MATCH_INVALID_LIST;
     }
-    return addr && hm_addr_same_network(&network, (unsigned)bits, addr) ? HM_MATCH_NETWORK
-                                                                        : HM_MATCH_NONE;
+    if (!addr || !hm_addr_same_network(&network.addr, network.bits, addr)) {
+        return HM_MATCH_NONE;
+    }
+    return network.is_address ? HM_MATCH_ADDRESS : HM_MATCH_NETWORK;
 }
 
 enum hm_network_match hm_networks_find(struct hm_bytes list, const struct hm_addr *addr)
@@ -144,131 +155,117 @@ struct hm_bytes hm_networks_take_item(struct hm_bytes *list)
     return item;
 }
 
-/* Returns true if one item of the list matches the first and the last address of the network. */
-static bool includes_network(struct hm_bytes list, const struct network *network)
+/* Returns a new array with the networks of a list. Skips invalid items. */
+static struct hm_network *list_networks(struct hm_bytes list, size_t *count)
 {
-    struct hm_addr last = network->addr;
-    for (size_t bit = network->bits; bit < 8 * hm_addr_ip_bytes(&last); bit++) {
-        last.ip[bit / 8] |= (uint8_t)(0x80u >> bit % 8);
-    }
+    struct hm_network *networks = nullptr;
     while (list.size) {
-        struct hm_bytes item = hm_networks_take_item(&list);
-        if (find_in_item(item, &network->addr) >= HM_MATCH_NETWORK &&
-            find_in_item(item, &last) >= HM_MATCH_NETWORK) {
-            return true;
+        const struct hm_bytes item = hm_networks_take_item(&list);
+        struct hm_network parsed;
+        if (hm_text_is(item, "private")) {
+            HM_EACH(private_networks, HM_COUNT(private_networks), network) {
+                HM_APPEND(networks, *count) = *network;
+            }
+            HM_EACH(loopback_networks, HM_COUNT(loopback_networks), network) {
+                HM_APPEND(networks, *count) = *network;
+            }
+        } else if (parse_network(item, &parsed)) {
+            HM_APPEND(networks, *count) = parsed;
         }
     }
-    return false;
+    return networks;
 }
 
-static bool includes_item(struct hm_bytes list, struct hm_bytes item)
+void hm_networks_parse(struct hm_bytes list, struct hm_network_set *set)
 {
-    char text[HM_ADDR_TEXT_BYTES];
-    struct hm_addr addr;
-    int64_t bits;
+    size_t count = 0;
+    HM_AUTO_FREE struct hm_network *networks = list_networks(list, &count);
+    hm_network_set_init(set, networks, count);
+}
+
+/* A list includes `private` even without the loopback addresses. */
+static bool includes_item(const struct hm_network_set *set, struct hm_bytes item)
+{
+    struct hm_network parsed;
     if (hm_text_is(item, "private")) {
         return !HM_FIND(private_networks, HM_COUNT(private_networks), network,
-                        !includes_network(list, network));
+                        hm_network_set_find(set, network) == HM_MATCH_NONE);
     }
-    (void)hm_text_copy(item, text, sizeof text);
-    if (hm_addr_parse(text, 0, &addr)) {
-        return hm_networks_find(list, &addr) >= HM_MATCH_NETWORK;
-    }
-    return !hm_conf_read_prefix(text, &addr, &bits) ||
-           includes_network(list, &(struct network){addr, (unsigned)bits});
+    return !parse_network(item, &parsed) || hm_network_set_find(set, &parsed) != HM_MATCH_NONE;
 }
 
 bool hm_networks_include(struct hm_bytes list, struct hm_bytes other)
 {
+    HM_LOCAL(hm_network_set, set);
+    hm_networks_parse(list, &set);
     while (other.size) {
-        if (list.size == 0 || !includes_item(list, hm_networks_take_item(&other))) {
+        if (list.size == 0 || !includes_item(&set, hm_networks_take_item(&other))) {
             return false;
         }
     }
     return true;
 }
 
-/* ---- intersecting lists ---- */
+/* ---- combining lists ---- */
 
-/* Returns a new array with the networks of a list. Skips invalid items. */
-static struct network *parse_list(struct hm_bytes list, size_t *count)
+static void append_item(struct hm_buf *list, struct hm_bytes item)
 {
-    struct network *networks = NULL;
+    hm_buf_append_text(list, list->size ? "," : "");
+    hm_buf_append(list, item.data, item.size);
+}
+
+void hm_networks_subtract(struct hm_bytes list, struct hm_bytes other, struct hm_buf *out)
+{
+    HM_LOCAL(hm_network_set, set);
+    hm_networks_parse(other, &set);
     while (list.size) {
-        char text[HM_ADDR_TEXT_BYTES];
-        struct hm_addr addr;
-        int64_t bits;
-        (void)hm_text_copy(hm_networks_take_item(&list), text, sizeof text);
-        if (strcmp(text, "private") == 0) {
-            HM_EACH(private_networks, HM_COUNT(private_networks), network) {
-                HM_APPEND(networks, *count) = *network;
-            }
-            HM_APPEND(networks, *count) = (struct network){{.family = 4, .ip = {127}}, 8};
-            HM_APPEND(networks, *count) = (struct network){{.family = 6, .ip = {[15] = 1}}, 128};
-        } else if (hm_addr_parse(text, 0, &addr)) {
-            HM_APPEND(networks, *count) =
-                (struct network){addr, 8 * (unsigned)hm_addr_ip_bytes(&addr), true};
-        } else if (hm_conf_read_prefix(text, &addr, &bits)) {
-            HM_APPEND(networks, *count) = (struct network){addr, (unsigned)bits};
+        const struct hm_bytes item = hm_networks_take_item(&list);
+        if (!includes_item(&set, item)) {
+            append_item(out, item);
         }
     }
-    return networks;
 }
 
-static bool has_item(struct hm_bytes list, struct hm_bytes item)
+/* Returns false if the set has the item already. */
+static bool add_item(struct hm_text_set *items, struct hm_bytes item)
+{
+    if (hm_text_set_find(items, item) != HM_INDEX_END) {
+        return false;
+    }
+    hm_text_set_add(items, item);
+    return true;
+}
+
+static void add_items(struct hm_text_set *items, struct hm_bytes list)
 {
     while (list.size) {
-        if (hm_bytes_equal(hm_networks_take_item(&list), item)) {
-            return true;
-        }
+        (void)add_item(items, hm_networks_take_item(&list));
     }
-    return false;
-}
-
-static bool contains_network(const struct network *outer, const struct network *inner)
-{
-    return outer->bits <= inner->bits &&
-           hm_addr_same_network(&outer->addr, outer->bits, &inner->addr);
-}
-
-static void put_item(struct hm_buf *out, struct hm_bytes item)
-{
-    if (!has_item(hm_buf_view(out), item)) {
-        hm_buf_printf(out, "%s%.*s", out->size ? "," : "", HM_TEXT(item));
-    }
-}
-
-/* Appends the network if it lies within one of `others`. */
-static void put_if_contained(struct hm_buf *out, const struct network *network,
-                             const struct network *others, size_t count)
-{
-    if (!HM_FIND(others, count, other, contains_network(other, network))) {
-        return;
-    }
-    HM_LOCAL(hm_buf, item);
-    hm_buf_append_text(&item, HM_IP_TEXT(&network->addr));
-    if (!network->is_address ||
-        !HM_FIND(others, count, other, other->is_address && contains_network(other, network))) {
-        hm_buf_printf(&item, "/%u", network->bits);
-    }
-    put_item(out, hm_buf_view(&item));
 }
 
 /* Appends the networks of `list` that lie within a network of `other`. */
-static void put_contained(struct hm_buf *out, struct hm_bytes list, struct hm_bytes other)
+static void append_contained(struct hm_buf *out, struct hm_bytes list, struct hm_bytes other)
 {
-    size_t other_count = 0;
-    HM_AUTO_FREE struct network *others = parse_list(other, &other_count);
+    HM_LOCAL(hm_network_set, other_networks);
+    HM_LOCAL(hm_text_set, other_items);
+    hm_networks_parse(other, &other_networks);
+    add_items(&other_items, other);
     while (list.size) {
-        struct hm_bytes item = hm_networks_take_item(&list);
-        if (has_item(other, item)) {
-            put_item(out, item);
+        const struct hm_bytes item = hm_networks_take_item(&list);
+        if (hm_text_set_find(&other_items, item) != HM_INDEX_END) {
+            append_item(out, item);
             continue;
         }
         size_t count = 0;
-        HM_AUTO_FREE struct network *networks = parse_list(item, &count);
+        HM_AUTO_FREE struct hm_network *networks = list_networks(item, &count);
         HM_EACH(networks, count, network) {
-            put_if_contained(out, network, others, other_count);
+            const enum hm_network_match match = hm_network_set_find(&other_networks, network);
+            if (match != HM_MATCH_NONE) {
+                append_item(out, hm_bytes_of_text(HM_IP_TEXT(&network->addr)));
+            }
+            if (match == HM_MATCH_NETWORK) {
+                hm_buf_printf(out, "/%u", network->bits);
+            }
         }
     }
 }
@@ -276,13 +273,24 @@ static void put_contained(struct hm_buf *out, struct hm_bytes list, struct hm_by
 /* Two CIDR prefixes are either disjoint or nested. */
 void hm_networks_intersect(struct hm_bytes first, struct hm_bytes second, struct hm_buf *out)
 {
-    put_contained(out, first, second);
-    put_contained(out, second, first);
+    HM_LOCAL(hm_buf, contained);
+    append_contained(&contained, first, second);
+    append_contained(&contained, second, first);
+    hm_networks_unite(out, hm_buf_view(&contained));
 }
 
 void hm_networks_unite(struct hm_buf *list, struct hm_bytes other)
 {
+    HM_LOCAL(hm_text_set, items);
+    HM_LOCAL(hm_buf, added);
+    add_items(&items, hm_buf_view(list));
     while (other.size) {
-        put_item(list, hm_networks_take_item(&other));
+        const struct hm_bytes item = hm_networks_take_item(&other);
+        if (add_item(&items, item)) {
+            append_item(&added, item);
+        }
+    }
+    if (added.size) {
+        append_item(list, hm_buf_view(&added));
     }
 }

@@ -2,15 +2,7 @@
  * matches the networks that are not routed on the Internet. */
 #pragma once
 
-#include "core/base/ids.h"
-
-/* The result of matching an address against a list. */
-enum hm_network_match {
-    HM_MATCH_INVALID_LIST, /* the list is malformed */
-    HM_MATCH_NONE,
-    HM_MATCH_NETWORK, /* the address is in a listed network */
-    HM_MATCH_ADDRESS
-};
+#include "core/conf/network_set.h"
 
 /* Returns true if the keyword `private` matches the address. */
 bool hm_networks_is_private(const struct hm_addr *addr);
@@ -28,11 +20,16 @@ bool hm_networks_is_private(const struct hm_addr *addr);
                                                   size_t count);
 /* Matches `addr` against the list. If `addr` is NULL, only validates the list. */
 enum hm_network_match hm_networks_find(struct hm_bytes list, const struct hm_addr *addr);
+/* Fills the empty `set` with the networks of the valid items. For a valid list, a search in the set
+ * gives the result of hm_networks_find. */
+void hm_networks_parse(struct hm_bytes list, struct hm_network_set *set);
 /* Returns true if each network of `other` lies within one network of `list`. Invalid items match no
- * address. The time is proportional to the product of the sizes. */
+ * address. Like the following functions, parses each list a fixed number of times. */
 bool hm_networks_include(struct hm_bytes list, struct hm_bytes other);
+/* Fills the empty `out` with the items of `list` that `other` does not include. */
+void hm_networks_subtract(struct hm_bytes list, struct hm_bytes other, struct hm_buf *out);
 /* Fills the empty `out` with a list that matches an address as well as the worse of two valid lists
- * does. Empty lists match no address. The time is proportional to the product of the sizes. */
+ * does. Empty lists match no address. */
 void hm_networks_intersect(struct hm_bytes first, struct hm_bytes second, struct hm_buf *out);
 /* Appends the items of `other` that `list` does not have. `other` must not point into `list`. */
 void hm_networks_unite(struct hm_buf *list, struct hm_bytes other);

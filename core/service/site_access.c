@@ -238,8 +238,9 @@ static bool inherits_restriction(const struct aliased_request *request,
                                  const struct hm_declared_route *route)
 {
     if (request->is_about_logins) {
-        return hm_site_find_options(request->site, nested->prefix, HM_SITE_OPTION_LOGIN) ==
-               &route->options;
+        return hm_path_has_prefix(nested->prefix, route->prefix) &&
+               hm_site_find_options(request->site, nested->prefix, HM_SITE_OPTION_LOGIN) ==
+                   &route->options;
     }
     return inherits_allowlist(request->site, nested, route);
 }
@@ -254,8 +255,10 @@ static bool restricts_alias(const struct aliased_request *request,
     do {
         parent.size--;
     } while (parent.size && parent.data[parent.size] != '/');
+    const struct hm_declared_route *enclosing =
+        parent.size ? hm_site_find_route(site, parent) : NULL;
     return may_reach(request, route, route->prefix) ||
-           may_reach(request, hm_site_find_route(site, parent), route->prefix) ||
+           may_reach(request, enclosing, route->prefix) ||
            HM_FIND(site->routes, site->routes_count, nested,
                    nested->service.size && inherits_restriction(request, nested, route) &&
                        may_reach(request, nested, nested->prefix));
@@ -276,40 +279,56 @@ hm_route_set hm_site_find_alias_restrictions(const struct hm_site_declaration *s
     return restrictions;
 }
 
-/* Reduces `allow` to the clients that the routes admit to `text`. With `alias`, `text` is the path
- * that remains of a request for that route. */
-static void apply_restrictions(const struct hm_site_declaration *site,
-                               const struct hm_declared_route *alias, struct hm_bytes text,
-                               bool ignores_suffix, struct hm_buf *allow)
+/* Adds the allowlists of the routes that restrict `text`. With `alias`, `text` is the path that
+ * remains of a request for that route. */
+static void add_restrictions(const struct hm_site_declaration *site,
+                             const struct hm_declared_route *alias, struct hm_bytes text,
+                             bool ignores_suffix, struct hm_path_allowlists *out)
 {
     HM_AUTO_FREE uint8_t *buffer = hm_alloc(text.size + 1, 1);
     struct hm_request_path path = hm_request_path_parse(text, buffer);
     path.ignores_suffix = ignores_suffix;
     if (path.has_dot_segment) { /* nginx refuses such a path */
-        hm_buf_clear(allow);
+        out->lists[out->count++] = hm_bytes_of_text("");
         return;
     }
     hm_route_set restrictions = alias ? hm_site_find_alias_restrictions(site, alias, &path)
                                       : hm_site_find_restrictions(site, &path);
     HM_EACH(site->routes, site->routes_count, route) {
         if (restrictions & set_of_route(site, route)) {
-            hm_site_allow_restrict(allow, route->allow);
+            out->lists[out->count++] = route->allow;
         }
+    }
+}
+
+void hm_site_find_allowlists(const struct hm_site_declaration *site, struct hm_bytes path,
+                             struct hm_path_allowlists *out)
+{
+    out->count = 0;
+    if (site->routes_count == 0) {
+        return;
+    }
+    add_restrictions(site, NULL, path.size ? path : hm_bytes_of_text("/"), false, out);
+    const struct hm_declared_route *route = hm_site_find_route(site, path);
+    if (route && route->strip) {
+        add_restrictions(site, route, hm_site_backend_path(site, path), false, out);
+    }
+}
+
+static void apply_allowlists(const struct hm_path_allowlists *allowlists, struct hm_buf *allow)
+{
+    HM_EACH(allowlists->lists, allowlists->count, list) {
+        hm_site_allow_restrict(allow, *list);
     }
 }
 
 void hm_site_find_clients(const struct hm_site_declaration *site, struct hm_bytes path,
                           struct hm_buf *allow)
 {
+    struct hm_path_allowlists allowlists;
+    hm_site_find_allowlists(site, path, &allowlists);
     hm_buf_set(allow, site->allow);
-    if (site->routes_count == 0) {
-        return;
-    }
-    apply_restrictions(site, NULL, path.size ? path : hm_bytes_of_text("/"), false, allow);
-    const struct hm_declared_route *route = hm_site_find_route(site, path);
-    if (route && route->strip) {
-        apply_restrictions(site, route, hm_site_backend_path(site, path), false, allow);
-    }
+    apply_allowlists(&allowlists, allow);
 }
 
 /* ---- logins ---- */
@@ -420,15 +439,22 @@ struct hm_login_need hm_site_find_login(const struct hm_site_declaration *site,
 /* ---- rule 5 ---- */
 
 /* Ignores suffixes, so that releases 2.1 and 3.0 accept the same files. */
+static void find_route_clients(const struct hm_site_declaration *site,
+                               const struct hm_declared_route *route, struct hm_buf *allow)
+{
+    struct hm_path_allowlists allowlists = {};
+    add_restrictions(site, NULL, route->prefix, true, &allowlists);
+    hm_buf_append_text(allow, HM_ALLOW_ANY);
+    apply_allowlists(&allowlists, allow);
+}
+
 static bool have_same_clients(const struct hm_site_declaration *site,
                               const struct hm_declared_route *a, const struct hm_declared_route *b)
 {
     HM_LOCAL(hm_buf, first);
     HM_LOCAL(hm_buf, second);
-    hm_buf_append_text(&first, HM_ALLOW_ANY);
-    hm_buf_append_text(&second, HM_ALLOW_ANY);
-    apply_restrictions(site, NULL, a->prefix, true, &first);
-    apply_restrictions(site, NULL, b->prefix, true, &second);
+    find_route_clients(site, a, &first);
+    find_route_clients(site, b, &second);
     return hm_site_allow_equal(hm_buf_view(&first), hm_buf_view(&second));
 }
 

@@ -70,6 +70,16 @@ hm_route_set hm_site_find_restrictions(const struct hm_site_declaration *site,
 hm_route_set hm_site_find_alias_restrictions(const struct hm_site_declaration *site,
                                              const struct hm_declared_route *alias,
                                              const struct hm_request_path *backend_path);
+/* Values of the field `allow`, all of which a client must match. */
+struct hm_path_allowlists {
+    struct hm_bytes lists[2 * HM_SITE_ROUTES_MAX];
+    size_t count;
+};
+
+/* Sets `out` to the allowlists that apply to `path`, a normalized URI, in addition to the site's
+ * allowlist. The lists point into the declaration. */
+void hm_site_find_allowlists(const struct hm_site_declaration *site, struct hm_bytes path,
+                             struct hm_path_allowlists *out);
 /* Sets `allow` to the clients that nginx admits to `path`, a normalized URI, in the format of a
  * site's field `allow`. */
 void hm_site_find_clients(const struct hm_site_declaration *site, struct hm_bytes path,

@@ -76,8 +76,7 @@ bool hm_site_route_evades_login(const struct hm_site_declaration *site,
 bool hm_site_route_lifts_allowlist(const struct hm_declared_route *nested,
                                    const struct hm_declared_route *route);
 
-/* Returns true if `allow` admits every client that `other` admits. The cost is the product of the
- * lengths of the lists. */
+/* Returns true if `allow` admits every client that `other` admits. */
 bool hm_site_allow_includes(struct hm_bytes allow, struct hm_bytes other);
 /* Likewise returns true if both values admit the same clients. */
 bool hm_site_allow_equal(struct hm_bytes a, struct hm_bytes b);

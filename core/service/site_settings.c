@@ -102,6 +102,13 @@ const char *hm_path_prefix_error(struct hm_bytes prefix)
 
 bool hm_path_has_prefix(struct hm_bytes path, struct hm_bytes prefix)
 {
+    if (path.size < prefix.size) {
+        return false;
+    }
+    /* The last byte rejects most routes of a site without a call. */
+    if (prefix.size && path.data[prefix.size - 1] != prefix.data[prefix.size - 1]) {
+        return false;
+    }
     return hm_bytes_has_prefix(path, prefix) &&
            (path.size == prefix.size || path.data[prefix.size] == '/' ||
             prefix.data[prefix.size - 1] == '/');

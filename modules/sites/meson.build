@@ -2,6 +2,7 @@
 # links this library.
 subdir('files')
 site_requests_lib = static_library('hm_site_requests',
+  'declared/allowlist_operations.c',
   'declared/announcement_review.c',
   'declared/broken_routes.c',
   'declared/compared_sites.c',

@@ -20,9 +20,10 @@ static bool is_gateway(const struct hm_addr *addr)
 bool ngx_hivemind_allows_client(const ngx_connection_t *c, struct ngx_hivemind_allowlists lists,
                                 struct hm_bytes client)
 {
+    static struct hm_parsed_allowlists cache;
     struct hm_addr addr = {0};
     bool is_addr = hm_forwarded_parse_address(client, &addr);
-    if (is_addr && hm_site_allows(lists.site, lists.route, &addr, is_gateway(&addr))) {
+    if (is_addr && hm_site_allows(&cache, lists.site, lists.route, &addr, is_gateway(&addr))) {
         return true;
     }
     if (lists.is_silent) {

@@ -392,17 +392,18 @@ bool hm_site_next_allowlist(const struct hm_site *site, size_t *cursor, struct h
     return true;
 }
 
-bool hm_site_allows(const struct hm_site *site, const struct hm_declared_route *route,
-                    const struct hm_addr *addr, bool by_itself)
+bool hm_site_allows(struct hm_parsed_allowlists *cache, const struct hm_site *site,
+                    const struct hm_declared_route *route, const struct hm_addr *addr,
+                    bool by_itself)
 {
     const int least = by_itself ? HM_MATCH_ADDRESS : HM_MATCH_NETWORK;
     if (route) {
-        return (int)hm_networks_find(route->allow, addr) >= least;
+        return (int)hm_parsed_allowlists_find(cache, route->allow, addr) >= least;
     }
     bool allows = site->status != HM_BUSY;
     struct hm_bytes list;
     for (size_t cursor = 0; allows && hm_site_next_allowlist(site, &cursor, &list);) {
-        allows = (int)hm_networks_find(list, addr) >= least;
+        allows = (int)hm_parsed_allowlists_find(cache, list, addr) >= least;
     }
     return allows;
 }

@@ -10,6 +10,7 @@
 #include "core/service/site_access.h"
 #include "core/service/site_settings.h"
 #include "core/service/traffic_split.h"
+#include "ngx_hivemind/routing/parsed_allowlists.h"
 #include "ngx_hivemind/routing/table.h"
 
 /* A line in the rules of a service: an instance that the split excludes has backend-https. Only a
@@ -90,8 +91,9 @@ bool hm_site_next_allowlist(const struct hm_site *site, size_t *cursor, struct h
 /* Returns true if the allowlist of `route` contains `addr`; for NULL, if every allowlist of the
  * site does. With `by_itself`, the address must be listed individually, not as part of a network.
  */
-bool hm_site_allows(const struct hm_site *site, const struct hm_declared_route *route,
-                    const struct hm_addr *addr, bool by_itself);
+bool hm_site_allows(struct hm_parsed_allowlists *cache, const struct hm_site *site,
+                    const struct hm_declared_route *route, const struct hm_addr *addr,
+                    bool by_itself);
 /* Returns true if a result of hm_site_find_route leads to another service than the site's own. */
 static inline bool hm_site_is_left_by(const struct hm_site *site,
                                       const struct hm_declared_route *route)

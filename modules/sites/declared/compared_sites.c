@@ -7,9 +7,8 @@
 
 #include <string.h>
 
-/* A unit of work is one route in one lookup, or this product of the sizes of two allowlists. */
-#define WORK_MAX             1000000u
-#define ALLOW_BYTES_PER_WORK 256u
+/* A unit of work is one route in one lookup. */
+#define WORK_MAX 1000000u
 
 /* ---- maps ---- */
 
@@ -146,6 +145,10 @@ static void add_subject(struct hm_compared_sites *sites, struct hm_bytes name)
         subject->tallies[side] = hm_arena_alloc(&sites->effects->arena, 1 + route_count,
                                                 sizeof(struct hm_instance_tally));
         if (rules) {
+            const struct hm_compared_name *largest = sites->largest[side];
+            if (!largest || route_count > largest->rules[side]->site.routes_count) {
+                sites->largest[side] = subject;
+            }
             add_use(sites, subject, &rules->site.service);
         }
         for (size_t i = 0; i < route_count; i++) {
@@ -411,6 +414,7 @@ static void count_instances(struct hm_compared_sites *sites, struct hm_compared_
 void hm_compared_sites_load(struct hm_compared_sites *sites, const struct hm_site_batch *batch,
                             const struct hm_instance_source *instances)
 {
+    sites->lists.arena = &sites->effects->arena;
     HM_EACH(batch->names, batch->name_count, planned) {
         add_subject(sites, planned->name);
     }
@@ -431,6 +435,7 @@ void hm_compared_sites_fini(struct hm_compared_sites *sites)
     }
     hm_guard_cache_fini(&sites->guards[HM_BEFORE]);
     hm_guard_cache_fini(&sites->guards[HM_AFTER]);
+    hm_allowlist_operations_fini(&sites->lists);
     hm_text_map_fini(&sites->services);
     hm_text_map_fini(&sites->names);
 }
@@ -460,19 +465,46 @@ enum hm_readiness hm_compared_sites_rate_login(struct hm_compared_sites *sites,
     return sum.readiness;
 }
 
-/* ---- paths ---- */
+/* ---- work ---- */
+
+void hm_compared_sites_set_subject(struct hm_compared_sites *sites,
+                                   const struct hm_compared_name *subject)
+{
+    sites->is_exempt =
+        subject && (subject == sites->largest[HM_BEFORE] || subject == sites->largest[HM_AFTER]);
+}
+
+static bool has_rules(const struct hm_compared_name *name, const struct hm_name_rules *rules)
+{
+    return name && (rules == name->rules[HM_BEFORE] || rules == name->rules[HM_AFTER]);
+}
+
+static bool is_exempt(const struct hm_compared_sites *sites, const struct hm_name_rules *rules)
+{
+    return sites->is_exempt && (has_rules(sites->largest[HM_BEFORE], rules) ||
+                                has_rules(sites->largest[HM_AFTER], rules));
+}
+
+void hm_compared_sites_charge(struct hm_compared_sites *sites, const struct hm_name_rules *rules,
+                              size_t units)
+{
+    if (!is_exempt(sites, rules)) {
+        sites->work += units + sites->lists.work;
+    }
+    sites->lists.work = 0;
+}
 
 bool hm_compared_sites_is_exhausted(const struct hm_compared_sites *sites)
 {
     return sites->work > WORK_MAX;
 }
 
-static void count_lookup(struct hm_compared_sites *sites, const struct hm_site_declaration *site)
+static void count_lookup(struct hm_compared_sites *sites, const struct hm_name_rules *rules)
 {
-    size_t route_bytes = HM_SUM(site->routes, site->routes_count, route, route->allow.size);
-    sites->work += 1 + site->routes_count + site->allow.size * route_bytes / ALLOW_BYTES_PER_WORK +
-                   route_bytes / ALLOW_BYTES_PER_WORK;
+    hm_compared_sites_charge(sites, rules, 1 + rules->site.routes_count);
 }
+
+/* ---- paths ---- */
 
 struct hm_site_location hm_compared_sites_locate(struct hm_compared_sites *sites,
                                                  const struct hm_compared_name *name,
@@ -482,13 +514,13 @@ struct hm_site_location hm_compared_sites_locate(struct hm_compared_sites *sites
     if (!rules) {
         return (struct hm_site_location){0};
     }
-    struct hm_site_location location = {
-        rules, hm_site_path_resolve(&rules->site, path, &sites->effects->arena)};
+    struct hm_site_location location = {rules,
+                                        hm_site_path_resolve(&sites->lists, &rules->site, path)};
     const struct hm_declared_route *route = location.path.route;
     if (name->tallies[side]) {
         location.instances = name->tallies[side][route ? route - rules->site.routes + 1 : 0];
     }
-    count_lookup(sites, &rules->site);
+    count_lookup(sites, rules);
     return location;
 }
 
@@ -511,19 +543,20 @@ void hm_compared_sites_apply_guards(struct hm_compared_sites *sites, enum hm_com
 bool hm_compared_sites_is_boundary(struct hm_compared_sites *sites,
                                    const struct hm_site_location *location)
 {
-    count_lookup(sites, &location->rules->site);
-    return hm_site_path_is_boundary(&location->rules->site, &location->path);
+    bool is_boundary =
+        hm_site_path_is_boundary(&sites->lists, &location->rules->site, &location->path);
+    count_lookup(sites, location->rules);
+    return is_boundary;
 }
 
 bool hm_compared_sites_includes(struct hm_compared_sites *sites,
                                 const struct hm_site_location *wide,
                                 const struct hm_site_location *narrow)
 {
-    const struct hm_audience *a = &wide->path.audience, *b = &narrow->path.audience;
-    if (!hm_bytes_equal(a->allow, b->allow)) {
-        sites->work += a->allow.size * b->allow.size / ALLOW_BYTES_PER_WORK;
-    }
-    return hm_audience_includes(a, b);
+    bool includes =
+        hm_audience_includes(&sites->lists, &wide->path.audience, &narrow->path.audience);
+    hm_compared_sites_charge(sites, is_exempt(sites, wide->rules) ? narrow->rules : wide->rules, 0);
+    return includes;
 }
 
 struct hm_site_effect *hm_compared_sites_report(struct hm_compared_sites *sites,

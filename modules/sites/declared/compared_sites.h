@@ -70,7 +70,11 @@ struct hm_compared_sites {
     struct hm_text_map services;    /* of struct hm_compared_service */
     struct hm_guard_cache guards[HM_SIDES];
     struct hm_site_effects *effects;
+    struct hm_allowlist_operations lists;
     size_t work;
+    /* The subject with the most routes, or NULL. The two sides differ in a rename. */
+    const struct hm_compared_name *largest[HM_SIDES];
+    bool is_exempt; /* see hm_compared_sites_set_subject */
 };
 
 /* Finds the subjects and their services, and counts their instances. Only `records`, `ended` and
@@ -78,6 +82,15 @@ struct hm_compared_sites {
 void hm_compared_sites_load(struct hm_compared_sites *sites, const struct hm_site_batch *batch,
                             const struct hm_instance_source *instances);
 void hm_compared_sites_fini(struct hm_compared_sites *sites);
+
+/* Announces the subject that is checked next, or NULL. The operator cannot apply one site in
+ * several parts, so while the largest subject is checked, the work on its own rules is not counted.
+ * The limits of a declaration bound that work. */
+void hm_compared_sites_set_subject(struct hm_compared_sites *sites,
+                                   const struct hm_compared_name *subject);
+/* Counts `units` of work on `rules`, and the operations on allowlists since the last call. */
+void hm_compared_sites_charge(struct hm_compared_sites *sites, const struct hm_name_rules *rules,
+                              size_t units);
 bool hm_compared_sites_is_exhausted(const struct hm_compared_sites *sites);
 
 /* Returns any lowercase name, and loads the name if necessary. */

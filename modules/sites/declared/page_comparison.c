@@ -2,6 +2,18 @@
 
 #include "core/service/site_settings.h"
 
+/* The largest subject is exempt from the limit of work for this many groups of each service. No
+ * limit of a declaration bounds the number of groups. */
+static constexpr size_t EXEMPT_GROUPS_MAX = 8;
+
+/* What the groups of one service share about the largest subject after the change. */
+struct largest_subject {
+    size_t group_count; /* the groups that were checked */
+    /* The result of find_own_boundaries, by whether the group has served the subject before. */
+    struct hm_text_map boundaries[2];
+    bool has_boundaries[2];
+};
+
 /* The pages of one group of instances. */
 struct pages {
     struct hm_compared_sites *sites;
@@ -9,6 +21,7 @@ struct pages {
     const struct hm_instance_group *group;
     struct hm_text_map *opened;
     struct hm_text_map *bypassed;
+    struct largest_subject *largest;
     /* The backend paths at which the clients of some name changed before; loaded on demand. */
     struct hm_text_map boundaries;
     struct hm_text_map covered; /* see hm_site_next_covered_path; loaded with the boundaries */
@@ -56,6 +69,11 @@ static const struct hm_compared_name *next_name(const struct pages *pages,
     return NULL;
 }
 
+static void count_route_search(const struct pages *pages, const struct hm_name_rules *rules)
+{
+    hm_compared_sites_charge(pages->sites, rules, 1 + rules->site.routes_count / 4);
+}
+
 /* Adds the backend paths at which the service or the clients of a name change. */
 static void add_boundaries(const struct pages *pages, const struct hm_compared_name *name,
                            enum hm_compared_side side, struct hm_text_map *boundaries)
@@ -64,7 +82,7 @@ static void add_boundaries(const struct pages *pages, const struct hm_compared_n
     const struct hm_site_declaration *site = &name->rules[side]->site;
     for (size_t cursor = 0; hm_site_next_path(site, &cursor, &text);) {
         struct hm_bytes path = hm_buf_view(&text);
-        pages->sites->work += 1 + site->routes_count / 4;
+        count_route_search(pages, name->rules[side]);
         if (!hm_name_equal(hm_site_service_of(site, hm_site_find_route(site, path)),
                            &pages->service->name) ||
             hm_text_map_find(boundaries, hm_site_backend_path(site, path))) {
@@ -79,12 +97,12 @@ static void add_boundaries(const struct pages *pages, const struct hm_compared_n
     }
 }
 
-static void add_covered_paths(struct pages *pages, const struct hm_site_declaration *site)
+static void add_covered_paths(struct pages *pages, const struct hm_name_rules *rules)
 {
     struct hm_bytes backend_path;
     for (size_t cursor = 0;
-         hm_site_next_covered_path(site, &pages->service->name, &cursor, &backend_path);) {
-        pages->sites->work += 1 + site->routes_count / 4;
+         hm_site_next_covered_path(&rules->site, &pages->service->name, &cursor, &backend_path);) {
+        count_route_search(pages, rules);
         (void)hm_text_map_insert(&pages->covered, backend_path, arena_of(pages));
     }
 }
@@ -95,7 +113,7 @@ static const struct hm_text_map *find_old_boundaries(struct pages *pages)
     size_t cursor = 0;
     while (!pages->has_boundaries && (name = next_name(pages, HM_BEFORE, &cursor))) {
         add_boundaries(pages, name, HM_BEFORE, &pages->boundaries);
-        add_covered_paths(pages, &name->rules[HM_BEFORE]->site);
+        add_covered_paths(pages, name->rules[HM_BEFORE]);
         pages->has_login |= hm_site_has_login(&name->rules[HM_BEFORE]->site);
     }
     pages->has_boundaries = true;
@@ -140,7 +158,8 @@ static enum verdict judge_path(const struct pages *pages, const struct search *s
                                const struct hm_site_location *other)
 {
     if (search->shares_sign_in &&
-        hm_site_path_shares_sign_in(&other->rules->site, &other->path, &subject->path.audience)) {
+        hm_site_path_shares_sign_in(&pages->sites->lists, &other->rules->site, &other->path,
+                                    &subject->path.audience)) {
         return VERDICT_IRRELEVANT;
     }
     if (search->side == HM_BEFORE) {
@@ -149,8 +168,8 @@ static enum verdict judge_path(const struct pages *pages, const struct search *s
                        other->rules->source.size == 0 ||
                        hm_compared_sites_includes(pages->sites, other, subject) ||
                        (search->restrictions != HM_RESTRICTION_ALL &&
-                        hm_audience_includes_by(&other->path.audience, &subject->path.audience,
-                                                search->restrictions));
+                        hm_audience_includes_by(&pages->sites->lists, &other->path.audience,
+                                                &subject->path.audience, search->restrictions));
         return is_kept ? VERDICT_IRRELEVANT : VERDICT_EVIDENCE;
     }
     bool lacks_login = subject->path.audience.login && !other->path.audience.login;
@@ -170,8 +189,7 @@ static struct hm_site_location find_witness(const struct pages *pages, const str
     const enum hm_compared_side side = search->side;
     /* A path without the login excuses no further path without that login. */
     const bool may_excuse = side == HM_BEFORE && search->restrictions != HM_RESTRICTION_LOGIN;
-    HM_LOCAL(hm_buf, uncovered);
-    hm_buf_set(&uncovered, subject->path.audience.allow);
+    struct hm_bytes uncovered = subject->path.audience.allow;
     struct hm_site_location witness = {0};
     const struct hm_compared_name *name;
     for (size_t names = 0; (name = next_name(pages, side, &names));) {
@@ -186,7 +204,9 @@ static struct hm_site_location find_witness(const struct pages *pages, const str
             enum verdict verdict = judge_path(pages, search, subject, &other);
             /* A diverted or redirected path can bypass a restriction, but publishes no page. */
             if (may_excuse && !other.is_diverted && !other.path.is_redirected) {
-                hm_audience_cover(&other.path.audience, &subject->path.audience, &uncovered);
+                hm_audience_cover(&pages->sites->lists, &other.path.audience,
+                                  &subject->path.audience, &uncovered);
+                hm_compared_sites_charge(pages->sites, other.rules, 0);
                 if (uncovered.size == 0) {
                     return (struct hm_site_location){0};
                 }
@@ -309,7 +329,7 @@ static bool is_allow_intended(const struct pages *pages, const struct path_chang
     /* A path follows the stated allowlists above it, and an alias follows its original. */
     struct hm_site_location restated = change->after;
     restated.path.audience =
-        hm_site_restate_audience(&before->site, &after->site, path, arena_of(pages));
+        hm_site_restate_audience(&pages->sites->lists, &before->site, &after->site, path);
     restated.path.audience.login = NULL;
     return change->keeps_page &&
            hm_compared_sites_includes(pages->sites, &restated, &change->after);
@@ -334,8 +354,9 @@ static bool is_login_intended(struct pages *pages, const struct path_change *cha
         return false;
     }
     const struct hm_audience restated =
-        hm_site_restate_audience(&before->site, &after->site, path, arena_of(pages));
-    return hm_audience_includes_by(&restated, &change->after.path.audience, HM_RESTRICTION_LOGIN);
+        hm_site_restate_audience(&pages->sites->lists, &before->site, &after->site, path);
+    return hm_audience_includes_by(&pages->sites->lists, &restated, &change->after.path.audience,
+                                   HM_RESTRICTION_LOGIN);
 }
 
 static void report_opening(struct pages *pages, enum hm_site_effect_kind kind,
@@ -430,7 +451,7 @@ static bool check_pages(struct pages *pages, const struct hm_compared_name *subj
     bool may_open = false;
     const struct hm_site_declaration *site = &subject->rules[HM_AFTER]->site;
     HM_EACH(backend_paths->entries, backend_paths->count, page) {
-        pages->sites->work += 1 + site->routes_count / 4;
+        count_route_search(pages, subject->rules[HM_AFTER]);
         if (hm_compared_sites_is_exhausted(pages->sites)) {
             break;
         }
@@ -479,22 +500,45 @@ static void add_moved_routes(const struct pages *pages, const struct hm_compared
     }
 }
 
+/* Returns the boundaries of the subject in both states. They are kept for the other groups if the
+ * subject is the largest, and are otherwise added to the empty `scratch`. */
+static const struct hm_text_map *find_own_boundaries(const struct pages *pages,
+                                                     const struct hm_compared_name *subject,
+                                                     struct hm_text_map *scratch)
+{
+    const bool has_served =
+        hm_instance_group_serves(pages->group, pages->service, subject, HM_BEFORE);
+    struct hm_text_map *boundaries = scratch;
+    if (subject == pages->sites->largest[HM_AFTER]) {
+        boundaries = &pages->largest->boundaries[has_served];
+        if (pages->largest->has_boundaries[has_served]) {
+            return boundaries;
+        }
+        pages->largest->has_boundaries[has_served] = true;
+    }
+    add_boundaries(pages, subject, HM_AFTER, boundaries);
+    if (has_served) {
+        add_boundaries(pages, subject, HM_BEFORE, boundaries);
+    }
+    return boundaries;
+}
+
 /* The other names of the instances matter only if the subject itself offers more than before. */
 static void check_subject(struct pages *pages, const struct hm_compared_name *subject)
 {
-    HM_LOCAL(hm_text_map, own);
+    HM_LOCAL(hm_text_map, scratch);
     HM_LOCAL(hm_text_map, moved);
     if (!hm_instance_group_serves(pages->group, pages->service, subject, HM_AFTER)) {
         return;
     }
-    add_boundaries(pages, subject, HM_AFTER, &own);
-    if (hm_instance_group_serves(pages->group, pages->service, subject, HM_BEFORE)) {
-        add_boundaries(pages, subject, HM_BEFORE, &own);
-    }
+    const bool is_exempt = subject == pages->sites->largest[HM_AFTER] &&
+                           pages->largest->group_count++ < EXEMPT_GROUPS_MAX;
+    hm_compared_sites_set_subject(pages->sites, is_exempt ? subject : nullptr);
+    const struct hm_text_map *own = find_own_boundaries(pages, subject, &scratch);
     add_moved_routes(pages, subject, &moved);
-    if (check_pages(pages, subject, PAGES_OF_SUBJECT, &own, NULL) || moved.count) {
-        (void)check_pages(pages, subject, PAGES_OF_OTHERS, &moved, &own);
-        (void)check_pages(pages, subject, PAGES_OF_OTHERS, find_old_boundaries(pages), &own);
+    if (check_pages(pages, subject, PAGES_OF_SUBJECT, own, NULL) || moved.count) {
+        (void)check_pages(pages, subject, PAGES_OF_OTHERS, &moved, own);
+        (void)check_pages(pages, subject, PAGES_OF_OTHERS, find_old_boundaries(pages), own);
         (void)check_pages(pages, subject, PAGES_COVERED, &pages->covered, NULL);
     }
 }
@@ -503,8 +547,9 @@ void hm_pages_compare(struct hm_compared_sites *sites, const struct hm_compared_
                       struct hm_text_map *opened)
 {
     HM_LOCAL(hm_text_map, bypassed);
+    struct largest_subject largest = {};
     HM_EACH(service->groups.entries, service->groups.count, entry) {
-        struct pages pages = {sites, service, entry->value, opened, &bypassed};
+        struct pages pages = {sites, service, entry->value, opened, &bypassed, &largest};
         size_t count = 0;
         HM_AUTO_FREE struct hm_compared_name **subjects =
             hm_compared_sites_list_subjects(sites, service, pages.group, &count);
@@ -520,5 +565,8 @@ void hm_pages_compare(struct hm_compared_sites *sites, const struct hm_compared_
         hm_text_map_fini(&pages.boundaries);
         hm_text_map_fini(&pages.covered);
         hm_text_map_fini(&pages.searches);
+    }
+    HM_EACH(largest.boundaries, HM_COUNT(largest.boundaries), boundaries) {
+        hm_text_map_fini(boundaries);
     }
 }

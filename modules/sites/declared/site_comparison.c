@@ -257,6 +257,7 @@ static void list_differences(struct hm_compared_sites *sites, size_t subject_cou
     for (size_t i = 0; i < subject_count; i++) {
         const struct hm_compared_name *subject = sites->names.entries[i].value;
         const size_t before = *total;
+        hm_compared_sites_set_subject(sites, subject);
         if (before >= HM_SITE_DIFFERENCES_MAX &&
             hm_compared_names_are_new_and_alike(sites->names.entries[i - 1].value, subject)) {
             *total += last_count;
@@ -418,6 +419,7 @@ void hm_sites_compare(const struct hm_records *before, const struct hm_site_prev
     hm_compared_sites_load(&sites, &after->batch, instances);
     const size_t subject_count = sites.names.count; /* only the subjects are loaded so far */
     for (size_t i = 0; i < subject_count && !hm_compared_sites_is_exhausted(&sites); i++) {
+        hm_compared_sites_set_subject(&sites, sites.names.entries[i].value);
         check_deletion(&sites, sites.names.entries[i].value);
         check_omitted_keys(&sites, sites.names.entries[i].value, &opened);
         check_availability(&sites, sites.names.entries[i].value);

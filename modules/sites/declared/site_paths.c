@@ -1,6 +1,5 @@
 #include "modules/sites/declared/site_paths.h"
 
-#include "core/conf/networks.h"
 #include "core/service/site_settings.h"
 #include "modules/sites/files/site_file.h"
 
@@ -11,7 +10,8 @@ bool hm_audience_is_public(const struct hm_audience *audience)
     return hm_site_allow_is_public(audience->allow) && !audience->login;
 }
 
-bool hm_audience_includes_by(const struct hm_audience *audience, const struct hm_audience *other,
+bool hm_audience_includes_by(struct hm_allowlist_operations *lists,
+                             const struct hm_audience *audience, const struct hm_audience *other,
                              unsigned restrictions)
 {
     if (other->allow.size == 0) {
@@ -22,29 +22,21 @@ bool hm_audience_includes_by(const struct hm_audience *audience, const struct hm
         return false;
     }
     return !(restrictions & HM_RESTRICTION_ALLOW) ||
-           hm_site_allow_includes(audience->allow, other->allow);
+           hm_allowlists_include(lists, audience->allow, other->allow);
 }
 
-bool hm_audience_includes(const struct hm_audience *audience, const struct hm_audience *other)
+bool hm_audience_includes(struct hm_allowlist_operations *lists, const struct hm_audience *audience,
+                          const struct hm_audience *other)
 {
-    return hm_audience_includes_by(audience, other, HM_RESTRICTION_ALL);
+    return hm_audience_includes_by(lists, audience, other, HM_RESTRICTION_ALL);
 }
 
-void hm_audience_cover(const struct hm_audience *audience, const struct hm_audience *other,
-                       struct hm_buf *uncovered)
+void hm_audience_cover(struct hm_allowlist_operations *lists, const struct hm_audience *audience,
+                       const struct hm_audience *other, struct hm_bytes *uncovered)
 {
-    if (!hm_audience_includes_by(audience, other, HM_RESTRICTION_LOGIN)) {
-        return;
+    if (hm_audience_includes_by(lists, audience, other, HM_RESTRICTION_LOGIN)) {
+        *uncovered = hm_allowlists_subtract(lists, *uncovered, audience->allow);
     }
-    HM_LOCAL(hm_buf, kept);
-    for (struct hm_bytes rest = hm_buf_view(uncovered); rest.size;) {
-        struct hm_bytes network = hm_networks_take_item(&rest);
-        if (!hm_site_allow_includes(audience->allow, network)) {
-            hm_buf_append_text(&kept, kept.size ? "," : "");
-            hm_buf_append(&kept, network.data, network.size);
-        }
-    }
-    hm_buf_set(uncovered, hm_buf_view(&kept));
 }
 
 void hm_audience_describe(const struct hm_audience *audience, struct hm_buf *out)
@@ -58,40 +50,36 @@ void hm_audience_describe(const struct hm_audience *audience, struct hm_buf *out
     }
 }
 
-static struct hm_bytes find_allow(const struct hm_site_declaration *site, struct hm_bytes path,
-                                  struct hm_arena *arena)
+static struct hm_bytes find_allow(struct hm_allowlist_operations *lists,
+                                  const struct hm_site_declaration *site, struct hm_bytes path)
 {
-    HM_LOCAL(hm_buf, clients);
-    hm_site_find_clients(site, path, &clients);
-    struct hm_bytes allow = hm_buf_view(&clients);
-    if (hm_bytes_equal(allow, site->allow)) {
-        return site->allow;
-    }
-    const struct hm_declared_route *route =
-        HM_FIND(site->routes, site->routes_count, one, hm_bytes_equal(allow, one->allow));
-    return route ? route->allow : hm_arena_copy(arena, allow);
+    struct hm_path_allowlists allowlists;
+    hm_site_find_allowlists(site, path, &allowlists);
+    return hm_allowlists_intersect(lists, site->allow, allowlists.lists, allowlists.count);
 }
 
-static struct hm_audience find_audience(const struct hm_site_declaration *site,
-                                        struct hm_bytes path, struct hm_arena *arena)
+static struct hm_audience find_audience(struct hm_allowlist_operations *lists,
+                                        const struct hm_site_declaration *site,
+                                        struct hm_bytes path)
 {
     const struct hm_login_need need = hm_site_find_login(site, path);
     /* nginx refuses a path that needs two logins. */
     return (struct hm_audience){
-        need.is_ambiguous ? hm_bytes_of_text("") : find_allow(site, path, arena), need.login};
+        need.is_ambiguous ? hm_bytes_of_text("") : find_allow(lists, site, path), need.login};
 }
 
 /* ---- single paths ---- */
 
-struct hm_site_path hm_site_path_resolve(const struct hm_site_declaration *site,
-                                         struct hm_bytes path, struct hm_arena *arena)
+struct hm_site_path hm_site_path_resolve(struct hm_allowlist_operations *lists,
+                                         const struct hm_site_declaration *site,
+                                         struct hm_bytes path)
 {
     const struct hm_declared_route *route = hm_site_find_route(site, path);
     return (struct hm_site_path){.path = path,
                                  .route = route,
                                  .service = hm_site_service_of(site, route),
                                  .backend_path = hm_site_backend_path(site, path),
-                                 .audience = find_audience(site, path, arena),
+                                 .audience = find_audience(lists, site, path),
                                  .is_redirected = hm_site_find_redirect(site, path) != NULL};
 }
 
@@ -101,10 +89,10 @@ bool hm_site_paths_share_page(const struct hm_site_path *a, const struct hm_site
            hm_bytes_equal(a->backend_path, b->backend_path);
 }
 
-bool hm_site_path_is_boundary(const struct hm_site_declaration *site,
+bool hm_site_path_is_boundary(struct hm_allowlist_operations *lists,
+                              const struct hm_site_declaration *site,
                               const struct hm_site_path *path)
 {
-    HM_LOCAL(hm_arena, arena);
     struct hm_bytes text = path->path;
     if (hm_text_is(path->backend_path, "/")) {
         return true;
@@ -112,12 +100,12 @@ bool hm_site_path_is_boundary(const struct hm_site_declaration *site,
     do {
         text.size--;
     } while (text.size > 1 && text.data[text.size] != '/');
-    const struct hm_site_path parent = hm_site_path_resolve(site, text, &arena);
+    const struct hm_site_path parent = hm_site_path_resolve(lists, site, text);
     /* Without clients, two audiences include each other whatever their logins are. */
     return !hm_name_equal(parent.service, path->service) ||
            !hm_site_login_equal(parent.audience.login, path->audience.login) ||
-           !hm_audience_includes(&parent.audience, &path->audience) ||
-           !hm_audience_includes(&path->audience, &parent.audience);
+           !hm_audience_includes(lists, &parent.audience, &path->audience) ||
+           !hm_audience_includes(lists, &path->audience, &parent.audience);
 }
 
 /* ---- iteration ---- */
@@ -268,18 +256,17 @@ bool hm_site_path_is_sign_in(const struct hm_site_declaration *site,
     return is_sign_in_route(site, path->route) && path->route->prefix.size == path->path.size;
 }
 
-bool hm_site_path_shares_sign_in(const struct hm_site_declaration *site,
+bool hm_site_path_shares_sign_in(struct hm_allowlist_operations *lists,
+                                 const struct hm_site_declaration *site,
                                  const struct hm_site_path *path,
                                  const struct hm_audience *audience)
 {
     if (!is_sign_in_route(site, path->route)) {
         return false;
     }
-    HM_LOCAL(hm_buf, clients);
     struct hm_site_declaration widened = *site;
     widened.allow = audience->allow;
-    hm_site_find_clients(&widened, path->path, &clients);
-    return hm_site_allow_includes(hm_buf_view(&clients), audience->allow);
+    return hm_allowlists_include(lists, find_allow(lists, &widened, path->path), audience->allow);
 }
 
 const struct hm_declared_route *hm_site_route_at(const struct hm_site_declaration *site,
@@ -331,9 +318,10 @@ static const struct hm_site_login *restate_login(const struct hm_site_declaratio
     return copy;
 }
 
-struct hm_audience hm_site_restate_audience(const struct hm_site_declaration *before,
+struct hm_audience hm_site_restate_audience(struct hm_allowlist_operations *lists,
+                                            const struct hm_site_declaration *before,
                                             const struct hm_site_declaration *after,
-                                            struct hm_bytes path, struct hm_arena *arena)
+                                            struct hm_bytes path)
 {
     struct hm_declared_route routes[HM_SITE_ROUTES_MAX];
     struct hm_site_declaration site = {
@@ -349,6 +337,6 @@ struct hm_audience hm_site_restate_audience(const struct hm_site_declaration *be
             routes[site.routes_count++] = *route;
         }
     }
-    return (struct hm_audience){find_allow(&site, path, arena),
-                                restate_login(before, after, path, arena)};
+    return (struct hm_audience){find_allow(lists, &site, path),
+                                restate_login(before, after, path, lists->arena)};
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/service/site_access.h"
+#include "modules/sites/declared/allowlist_operations.h"
 
 /* The clients that may request a path. The comparison of sites learns about restrictions only from
  * the functions below, so another kind of restriction is another field of this struct. */
@@ -19,14 +20,16 @@ enum hm_restriction {
 
 bool hm_audience_is_public(const struct hm_audience *audience);
 /* Returns true if `audience` has every client of `other`. */
-bool hm_audience_includes(const struct hm_audience *audience, const struct hm_audience *other);
+bool hm_audience_includes(struct hm_allowlist_operations *lists, const struct hm_audience *audience,
+                          const struct hm_audience *other);
 /* Likewise, but compares only these kinds of restrictions. */
-bool hm_audience_includes_by(const struct hm_audience *audience, const struct hm_audience *other,
+bool hm_audience_includes_by(struct hm_allowlist_operations *lists,
+                             const struct hm_audience *audience, const struct hm_audience *other,
                              unsigned restrictions);
 /* Removes the networks that `audience` admits from `uncovered`, which begins as the allowlist of
  * `other`. Removes nothing if `audience` requires a login that `other` lacks. */
-void hm_audience_cover(const struct hm_audience *audience, const struct hm_audience *other,
-                       struct hm_buf *uncovered);
+void hm_audience_cover(struct hm_allowlist_operations *lists, const struct hm_audience *audience,
+                       const struct hm_audience *other, struct hm_bytes *uncovered);
 /* Appends a text such as "allow private". Audiences with the same text are equal. */
 void hm_audience_describe(const struct hm_audience *audience, struct hm_buf *out);
 
@@ -40,13 +43,15 @@ struct hm_site_path {
     bool is_redirected; /* only other spellings of the path reach the backend */
 };
 
-/* Resolves a normalized URI. An allowlist that the declaration lacks is allocated in `arena`. */
-struct hm_site_path hm_site_path_resolve(const struct hm_site_declaration *site,
-                                         struct hm_bytes path, struct hm_arena *arena);
+/* Resolves a normalized URI. The allowlist can point into the arena of `lists`. */
+struct hm_site_path hm_site_path_resolve(struct hm_allowlist_operations *lists,
+                                         const struct hm_site_declaration *site,
+                                         struct hm_bytes path);
 /* Returns true if both paths lead to the same path of the same service. */
 bool hm_site_paths_share_page(const struct hm_site_path *a, const struct hm_site_path *b);
 /* Returns true if the path has another service, login or allowlist than its parent. */
-bool hm_site_path_is_boundary(const struct hm_site_declaration *site,
+bool hm_site_path_is_boundary(struct hm_allowlist_operations *lists,
+                              const struct hm_site_declaration *site,
                               const struct hm_site_path *path);
 
 /* Iterates over the paths that can be boundaries: "/", the prefixes of the routes, and their
@@ -74,7 +79,8 @@ bool hm_site_path_is_sign_in(const struct hm_site_declaration *site,
                              const struct hm_site_path *path);
 /* Returns true if a sign-in route leads the path to its login service, and only the allowlist of
  * the site, and no allowlist of a route, denies the path to clients of `audience`. */
-bool hm_site_path_shares_sign_in(const struct hm_site_declaration *site,
+bool hm_site_path_shares_sign_in(struct hm_allowlist_operations *lists,
+                                 const struct hm_site_declaration *site,
                                  const struct hm_site_path *path,
                                  const struct hm_audience *audience);
 /* Returns the route with exactly this prefix, or NULL. */
@@ -86,6 +92,7 @@ bool hm_site_states_login(const struct hm_site_declaration *site, struct hm_byte
 bool hm_site_states_audience(const struct hm_site_declaration *site, struct hm_bytes prefix);
 /* Returns the clients that `path` would have if `after` only changed the restrictions that it
  * states, and every other restriction of `before` remained. */
-struct hm_audience hm_site_restate_audience(const struct hm_site_declaration *before,
+struct hm_audience hm_site_restate_audience(struct hm_allowlist_operations *lists,
+                                            const struct hm_site_declaration *before,
                                             const struct hm_site_declaration *after,
-                                            struct hm_bytes path, struct hm_arena *arena);
+                                            struct hm_bytes path);

@@ -1,4 +1,5 @@
 unit_tests += [
+  ['comparison_work', files('test_comparison_work.c'), [site_requests, state, output]],
   ['login_comparison', files('test_login_comparison.c'), [site_requests, state, output]],
   ['site_comparison', files('test_site_comparison.c'), [site_requests, state, output]],
   ['site_file', files('test_site_file.c'), [site_operations, state, output]],

@@ -1,4 +1,5 @@
 unit_tests += [
+  ['ngx_allowlists', files('test_ngx_allowlists.c'), [ngx_table, node]],
   ['ngx_balance', files('test_ngx_balance.c'), [ngx_table, base]],
   ['ngx_counts', files('test_ngx_counts.c'), [ngx_table, base]],
   ['ngx_declared', files('test_ngx_declared.c'), [ngx_table, node]],

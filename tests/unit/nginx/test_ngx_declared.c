@@ -229,8 +229,8 @@ TEST(an_invalid_record_denies_all_clients)
     declare(world, SHOP, "shop", "any");
     *(uint8_t *)record_of(world, HM_SCOPE_SITES, SHOP)->value.data = 0;
     assert_true(is_closed(&proxy, HM_ROUTE_VHOST, SHOP));
-    assert_false(
-        hm_site_allows(&proxy.site, NULL, &(struct hm_addr){.family = 4, .ip = {127}}, false));
+    assert_false(hm_site_allows(&(struct hm_parsed_allowlists){}, &proxy.site, NULL,
+                                &(struct hm_addr){.family = 4, .ip = {127}}, false));
 }
 
 static enum hm_cause find_outage(struct proxy *proxy)
