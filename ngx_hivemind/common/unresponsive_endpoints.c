@@ -12,6 +12,8 @@
 #define KEEPALIVE_PROBES_MAX 127
 /* The marks of machines that have stalled together end within this time of each other. */
 #define MARK_SKEW_MS 2000
+/* How long close=failing keeps the connections of a worker that no longer receives updates. */
+static constexpr hm_ms ABANDONED_MS = 60'000;
 
 /* Starts TCP keepalive probes. They reveal a silent machine, and make a machine that has rebooted
  * reset the connection. */
@@ -139,6 +141,14 @@ static bool is_lost(struct ngx_hivemind_peer *peer, bool is_late)
     return is_late || is_silent(peer, peer->pc->connection);
 }
 
+/* Returns true if this worker has outlived its node, as after a binary upgrade, and so cannot learn
+ * of a failure. A node that cannot reach the cluster still holds the table. */
+static bool is_cut_off(const struct hm_table_details *table)
+{
+    return ngx_exiting && table->abandoned_at != 0 &&
+           hm_elapsed_ms(table->abandoned_at, ngx_current_msec) >= ABANDONED_MS;
+}
+
 void ngx_hivemind_check_attempt(struct ngx_hivemind_peer *peer, bool is_connected, bool reads)
 {
     const struct hm_table_details table = hm_table_details(&ngx_hivemind_table);
@@ -153,10 +163,16 @@ void ngx_hivemind_check_attempt(struct ngx_hivemind_peer *peer, bool is_connecte
         peer->endpoint_status = hm_balance_status(&ngx_hivemind_table, &target,
                                                   &peer->tries.tried[peer->tries.count - 1]);
     }
-    if (connection == NULL || !table.current) {
+    const bool is_unmonitored = peer->conf->closes_failing && is_cut_off(&table);
+    if (connection == NULL || (!table.current && !is_unmonitored)) {
         return;
     }
-    if (peer->conf->closes_failing && is_out_of_rotation(peer)) {
+    if (is_unmonitored) {
+        ngx_log_error(NGX_LOG_ERR, peer->pool->log, 0,
+                      "hivemind: this worker of a replaced nginx receives no cluster updates, "
+                      "closing the connection to instance %V of service \"%s\" (close=failing)",
+                      peer->pc->name, peer->target.service.text);
+    } else if (peer->conf->closes_failing && is_out_of_rotation(peer)) {
         ngx_log_error(NGX_LOG_ERR, peer->pool->log, 0,
                       "hivemind: instance %V was removed from service \"%s\", closing the "
                       "connection (close=failing)",

@@ -64,23 +64,29 @@ static void save_before_exit(void);
 
 /* ---- shutdown ---- */
 
+/* The node cannot tell a reload from the end of its master. After a reload, the next node takes
+ * over the table. */
+static void exit_node(void)
+{
+    if (node.writer.table) {
+        ngx_time_update();
+        hm_writer_abandon(&node.writer, ngx_current_msec);
+    }
+    exit(0);
+}
+
 static void stop_node(void)
 {
     if (node.feeder) {
         hm_feeder_stop(node.feeder);
         save_before_exit();
     }
-    exit(0);
+    exit_node();
 }
 
 static void on_signal(uv_signal_t *signal, int number)
 {
     stop_node();
-}
-
-static void on_left(void)
-{
-    exit(0);
 }
 
 static void on_leave_late(void *user)
@@ -92,7 +98,7 @@ static void on_leave_late(void *user)
  * node that is starting or joining cannot leave yet. */
 static void on_leave_due(void *user)
 {
-    if (node.feeder && !hm_feeder_leave(node.feeder, on_left)) {
+    if (node.feeder && !hm_feeder_leave(node.feeder, exit_node)) {
         stop_node();
     }
     hm_timer_set(node.leave, LEAVE_AGAIN_MS);

@@ -187,6 +187,7 @@ struct hm_table_details hm_table_details(const struct hm_table *table)
         details.bytes = __atomic_load_n(&header->size, __ATOMIC_RELAXED);
         details.is_complete = __atomic_load_n(&header->is_complete, __ATOMIC_RELAXED);
         details.current = __atomic_load_n(&header->current, __ATOMIC_ACQUIRE);
+        details.abandoned_at = __atomic_load_n(&header->abandoned_at, __ATOMIC_RELAXED);
         details.has_rules = hm_table_has_rules(table);
     }
     return details;

@@ -61,7 +61,8 @@ struct hm_table_details {
     bool is_complete;    /* the table has held the complete state at some point */
     bool current; /* the node has the current state, so a missing route does not exist; false until
                      the node has synchronized after startup */
-    bool has_rules; /* false: no route has rules (site_rules.h) */
+    bool has_rules;     /* false: no route has rules (site_rules.h) */
+    hm_ms abandoned_at; /* see hm_writer_abandon; 0 once another writer has opened the table */
 };
 
 /* All zero when there is no table. */

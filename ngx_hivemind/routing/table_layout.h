@@ -20,6 +20,7 @@ struct hm_table_header {
      * removed. */
     uint64_t routes_with_rules;
     uint64_t private_names; /* likewise for the routes with HM_ROUTE_PRIVATE */
+    uint64_t abandoned_at;
 };
 
 /* A slot of the index: the upper half of the key's hash, and the offset of the route. */

@@ -217,6 +217,7 @@ enum hm_status hm_writer_open(struct hm_writer *writer, struct hm_table *table)
         return HM_IO;
     }
     *writer = (struct hm_writer){.table = table};
+    __atomic_store_n(&header_of(table)->abandoned_at, 0, __ATOMIC_RELAXED);
     find_memory(writer);
     return HM_OK;
 }
@@ -387,4 +388,9 @@ void hm_writer_current(struct hm_writer *writer, bool current)
         hm_writer_mark_complete(writer);
     }
     __atomic_store_n(&header_of(writer->table)->current, current, __ATOMIC_RELEASE);
+}
+
+void hm_writer_abandon(struct hm_writer *writer, hm_ms now)
+{
+    __atomic_store_n(&header_of(writer->table)->abandoned_at, now, __ATOMIC_RELAXED);
 }

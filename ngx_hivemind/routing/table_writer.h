@@ -41,3 +41,5 @@ void hm_writer_remove(struct hm_writer *writer, const struct hm_route_key *key);
 void hm_writer_mark_complete(struct hm_writer *writer);
 /* Marks the table as current, which implies complete, or as stale. */
 void hm_writer_current(struct hm_writer *writer, bool current);
+/* Records that the writer exits at `now`, so that readers can notice if no writer follows. */
+void hm_writer_abandon(struct hm_writer *writer, hm_ms now);

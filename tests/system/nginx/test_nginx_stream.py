@@ -1,13 +1,16 @@
 """Tests `stream` upstreams, and close=failing in both `stream` and `http`."""
 
 import contextlib
+import os
 import pathlib
 import re
+import signal
 import socket
 import socketserver
 import ssl
 import subprocess
 import threading
+import time
 
 import pytest
 
@@ -282,3 +285,36 @@ def test_sessions_close_when_their_instance_or_name_is_removed(nginx):
     nginx.feed(db(two.port))
     until("the old worker ends them", lambda: not are_open(closing[:1] + closing[2:]))
     until("a GET without an answer goes to the other one", lambda: poll.is_open() and b"%d\n" % two.port in poll.got)
+
+
+@pytest.mark.full
+def test_only_a_binary_upgrade_closes_the_sessions_of_old_workers(nginx):
+    """A second nginx is only reloaded. Its sessions are older, and must outlast those of the replaced nginx."""
+    server = Server()
+
+    def open_sessions(proxy, *doors):
+        proxy.feed(db(server.port))
+        sessions = [Session(proxy, door) for door in doors]
+        until("the sessions are established", lambda: all(session.is_open() and session.got for session in sessions))
+        return sessions
+
+    with temporary_nginx(LINE_MODULE) as reloaded:
+        reloaded.values.update(zip(DOORS, free_ports(len(DOORS))))
+        reloaded.write(BOTH)
+        reloaded.start()
+        kept = open_sessions(reloaded, "closing", "/closing/socket")
+        reload(reloaded, BOTH)
+        kept += open_sessions(nginx, "plain", "/plain/socket")
+        closed = open_sessions(nginx, "closing", "/closing/socket")
+        old = nginx.masters[-1]
+        os.kill(old, signal.SIGUSR2)
+        nginx.masters.append(until("the new master", lambda: nginx.pid("pid.oldbin") == old and nginx.pid()))
+        os.kill(old, signal.SIGQUIT)
+        start = time.monotonic()
+        until("a session has ended", lambda: not all(session.is_open() for session in closed), 90)
+        assert time.monotonic() - start > 59
+        until("both sessions have ended", lambda: not any(session.is_open() for session in closed))
+        assert all(session.is_open() for session in kept)
+        assert nginx.log().count("receives no cluster updates") == 2
+        for session in kept:
+            session.socket.close()
