@@ -23,6 +23,7 @@ nginx_http_names = nginx_both_names + [
   'http/header_buffers.c',
   'http/headers.c',
   'http/identity_headers.c',
+  'http/idle_connections.c',
   'http/location_settings.c',
   'http/login_check.c',
   'http/module.c',

@@ -1,5 +1,6 @@
 #include "ngx_hivemind/http/retries.h"
 
+#include "ngx_hivemind/http/steps/connection_reuse.h"
 #include "ngx_hivemind/http/waiting_requests.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
@@ -81,6 +82,9 @@ void ngx_http_hivemind_free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint
     }
     if (!peer->is_in_flight) {
         return;
+    }
+    if (request->conf->idle && pc->connection == NULL && !(state & NGX_PEER_FAILED)) {
+        ngx_http_hivemind_reclaim_connection(pc, request);
     }
     ngx_http_hivemind_record_attempt(&request->outcome, request->upstream, state & NGX_PEER_FAILED);
     if (state && request->set_cookie) { /* the client will not get this endpoint's response */

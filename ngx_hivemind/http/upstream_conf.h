@@ -2,6 +2,7 @@
 #pragma once
 
 #include "ngx_hivemind/common/upstream_directive.h"
+#include "ngx_hivemind/http/idle_connections.h"
 #include "ngx_hivemind/http/module.h"
 #include "ngx_hivemind/routing/load_balancer.h"
 
@@ -29,6 +30,7 @@ struct ngx_http_hivemind_upstream_conf {
     bool closes_unresponsive; /* the parameter close=unresponsive */
     /* The handler that ngx_http_hivemind_limit_keepalive replaces, usually that of "keepalive". */
     ngx_event_free_peer_pt outer_free_peer;
+    struct ngx_http_hivemind_idle_pool *idle; /* NULL: "keepalive" stores the connections itself */
 };
 
 /* NULL: the upstream has no block. */

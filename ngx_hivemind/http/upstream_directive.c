@@ -4,6 +4,7 @@
 #include "core/service/site_settings.h"
 #include "ngx_hivemind/common/upstream_directive.h"
 #include "ngx_hivemind/http/client_location.h"
+#include "ngx_hivemind/http/idle_connections.h"
 #include "ngx_hivemind/http/module.h"
 #include "ngx_hivemind/http/request_steps.h"
 #include "ngx_hivemind/http/upstream_conf.h"
@@ -72,15 +73,20 @@ static bool share_cookie(const struct ngx_http_hivemind_upstream_conf *a,
 }
 
 /* Rejects a balancing method after "hivemind". It would replace ours with only a warning, and
- * would see only the placeholder server. Also rejects "sticky", which would have no effect. */
+ * would see only the placeholder server. Also rejects "sticky", which would have no effect. Gives
+ * an upstream that can serve many services its pool of idle connections. */
 ngx_int_t ngx_http_hivemind_check_upstreams(ngx_conf_t *cf)
 {
     ngx_http_upstream_main_conf_t *main =
         ngx_http_conf_get_module_main_conf(cf, ngx_http_upstream_module);
     ngx_http_upstream_srv_conf_t **all = main->upstreams.elts;
     for (ngx_uint_t i = 0; i < main->upstreams.nelts; i++) {
-        const struct ngx_http_hivemind_upstream_conf *upstream =
+        struct ngx_http_hivemind_upstream_conf *upstream =
             ngx_http_hivemind_get_upstream_conf(all[i]);
+        if (upstream && upstream->value.lengths &&
+            !ngx_http_hivemind_create_idle_pool(cf, all[i], &upstream->idle)) {
+            return NGX_ERROR;
+        }
         if (upstream && upstream->value.value.data &&
             (!upstream->balances || is_sticky(cf, all[i]))) {
             ngx_log_error(

@@ -28,6 +28,8 @@ struct ngx_http_hivemind_upstream_request {
     bool has_rules;                      /* the table had rules at this or an earlier try */
     bool has_connection_auth;            /* the request has NTLM or Negotiate credentials */
     struct ngx_http_hivemind_timeout timeout;
+    struct ngx_http_hivemind_idle_key idle_key; /* of the current try */
+    bool is_reclaiming;                         /* see ngx_http_hivemind_reclaim_connection */
     bool is_stripped; /* the prefix of a route was removed, so the request keeps its target */
     bool is_looping;  /* the request has passed through nginx too often, and must not be sent */
     bool may_exist;   /* the target is a known virtual host, or a valid service name */

@@ -5,6 +5,7 @@
 #include "ngx_hivemind/common/site_lookup.h"
 #include "ngx_hivemind/common/unresponsive_endpoints.h"
 #include "ngx_hivemind/http/backend_tls.h"
+#include "ngx_hivemind/http/idle_connections.h"
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/reasons.h"
 #include "ngx_hivemind/http/retries.h"
@@ -49,6 +50,24 @@ static ngx_int_t apply_service_settings(struct ngx_http_hivemind_upstream_reques
     return NGX_OK;
 }
 
+/* Gives the attempt an idle connection to `addr`, if there is one. `generation` is that of the
+ * table before the endpoint was chosen. Returns the result for nginx's `get` handler. */
+static ngx_int_t find_connection(ngx_peer_connection_t *pc,
+                                 struct ngx_http_hivemind_upstream_request *request,
+                                 const struct hm_addr *addr, uint64_t generation)
+{
+    pc->cached = 0;
+    pc->connection = NULL;
+    if (request->conf->idle == NULL) {
+        return NGX_OK;
+    }
+    const bool is_unchanged = generation == hm_table_generation(&ngx_hivemind_table);
+    request->idle_key = (struct ngx_http_hivemind_idle_key){
+        hm_hash_addr(addr), request->peer.tries.hash, is_unchanged ? generation : 0};
+    return ngx_http_hivemind_take_idle(request->conf->idle, request->idle_key, pc) ? NGX_DONE
+                                                                                   : NGX_OK;
+}
+
 static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
 {
     struct ngx_http_hivemind_upstream_request *request = data;
@@ -56,11 +75,15 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
     struct hm_table_endpoint endpoint;
     struct ngx_http_hivemind_cookie cookie;
     bool is_sticky = false;
+    if (request->is_reclaiming) {
+        return NGX_OK;
+    }
     ngx_http_hivemind_restore_timeout(request->r, &request->timeout);
     if (apply_service_settings(request, &is_sticky, &cookie) != NGX_OK ||
         !ngx_http_hivemind_apply_timeout(request->r, &request->timeout)) {
         return NGX_ERROR;
     }
+    const uint64_t generation = hm_table_generation(&ngx_hivemind_table);
     enum hm_status status = ngx_hivemind_choose(peer, &endpoint);
     if (status != HM_OK) {
         if (ngx_http_hivemind_begin_wait(pc, request)) {
@@ -100,9 +123,7 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
         pc->tries = 1;
     }
     request->session = request->upstream->ssl ? peer->kind ^ hm_hash_addr(&endpoint.addr) : 0;
-    pc->cached = 0;
-    pc->connection = NULL;
-    return NGX_OK;
+    return find_connection(pc, request, &endpoint.addr, generation);
 }
 
 /* Replaces get_peer for a looping request, to make it fail. */

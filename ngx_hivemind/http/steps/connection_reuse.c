@@ -2,6 +2,7 @@
 
 #include "core/base/hash.h"
 #include "ngx_hivemind/http/connection_auth.h"
+#include "ngx_hivemind/http/idle_connections.h"
 #include "ngx_hivemind/http/upstream_conf.h"
 
 #define PROXY_AUTHENTICATION_REQUIRED 407
@@ -14,6 +15,12 @@ ngx_http_hivemind_hash_connection_kind(const struct ngx_http_hivemind_upstream_r
 {
     ngx_http_request_t *r = request->r;
     uint64_t hash = (uintptr_t)r->upstream->create_request;
+#if nginx_version >= 1029007 /* `keepalive` can be `local`, which the module's pool must respect \
+                              */
+    if (request->conf->idle) {
+        hash ^= (uintptr_t)r->loc_conf << 16;
+    }
+#endif
     if (request->has_connection_auth) {
         const ngx_connection_t *client = r->connection;
         hash = hm_hash(hash, (struct hm_bytes){client->addr_text.data, client->addr_text.len});
@@ -71,4 +78,16 @@ void ngx_http_hivemind_limit_keepalive(ngx_peer_connection_t *pc,
         request->conf->outer_free_peer = pc->free;
         pc->free = free_authenticated_peer;
     }
+}
+
+void ngx_http_hivemind_reclaim_connection(ngx_peer_connection_t *pc,
+                                          struct ngx_http_hivemind_upstream_request *request)
+{
+    const unsigned cached = pc->cached;
+    request->is_reclaiming = true;
+    if (pc->get(pc, pc->data) == NGX_DONE) {
+        ngx_http_hivemind_keep_idle(request->conf->idle, request->idle_key, pc);
+    }
+    request->is_reclaiming = false;
+    pc->cached = cached;
 }

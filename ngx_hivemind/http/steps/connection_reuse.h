@@ -19,5 +19,10 @@ ngx_http_hivemind_hash_connection_kind(const struct ngx_http_hivemind_upstream_r
  * connection alive only while the handshake continues. */
 void ngx_http_hivemind_limit_keepalive(ngx_peer_connection_t *pc,
                                        const struct ngx_http_hivemind_upstream_request *request);
+/* Moves the connection that "keepalive" has just saved, if any, to the upstream's pool, which must
+ * exist. Requests that connection again, so the module's `get` handler must only return NGX_OK
+ * while `is_reclaiming` is set. */
+void ngx_http_hivemind_reclaim_connection(ngx_peer_connection_t *pc,
+                                          struct ngx_http_hivemind_upstream_request *request);
 
 #pragma GCC visibility pop
