@@ -43,8 +43,8 @@ UTILIZATION, PEAK_FACTOR, PEAK_S = 0.85, 2, 3
 USERS = 150
 COST_REQUESTS = 50000
 VICTIM = 0
-ROWS = {"GET": ("failed GET requests", "", 0), "POST": ("failed POST requests", "", None), "slow": ("slow requests", "", None),
-        "unrecovered": (f"no recovery within {EVENT_S_MAX} s", "", 0),
+ROWS = {"failed": ("failed requests", "", None), "GET": ("failed GET requests", "", 0), "POST": ("failed POST requests", "", None),
+        "slow": ("slow requests", "", None), "unrecovered": (f"no recovery within {EVENT_S_MAX} s", "", 0),
         "cpu": ("CPU time of the proxy per request", "us", None), "memory": ("PSS of the server, agents and proxy", "MiB", None)}
 
 
@@ -187,7 +187,8 @@ def measure_event(create_system, event, is_sticky, rate):
             EVENTS[event](system, clients)
             has_recovered = clients.await_recovery()
         results = clients.results_since(start)
-        return {key: results.count(key) for key in ("GET", "POST", "slow")} | {"unrecovered": int(not has_recovered)}
+        counts = {key: results.count(key) for key in ("GET", "POST", "slow")}
+        return {"failed": counts["GET"] + counts["POST"], **counts, "unrecovered": int(not has_recovered)}
 
 
 def add_rows(figures, event, sessions, options):

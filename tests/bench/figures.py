@@ -4,6 +4,7 @@ value."""
 import json
 
 EXIT_FAULT = 3  # the exit code of a benchmark whose figures are complete, but show a fault of Hivemind
+TURN_GOAL_MS = 150  # for the longest turn of an event loop: half of the election timeout
 
 
 class Figures:

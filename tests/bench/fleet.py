@@ -23,7 +23,7 @@ import tempfile
 
 import fleet_plot
 from demo import Failed
-from figures import EXIT_FAULT, Figures
+from figures import EXIT_FAULT, TURN_GOAL_MS, Figures
 from fleet_processes import BATCH_HOSTS, measure_cluster, measure_exported_catalog
 from fleet_simulation import SCENARIOS, simulate
 from fleet_systems import SMALL_INSTANCES, Consul, Hivemind
@@ -216,7 +216,7 @@ def goals_table(results):
         add_cost_goals(table, simulated["costs"], base)
     for scenario, name in ("steady", "steady changes"), ("snapshot", "steady changes and a snapshot"):
         if scenario in simulated:
-            table.add(f"longest turn of an event loop during {name}", longest_turn_ms(simulated[scenario]), "ms", 50)
+            table.add(f"longest turn of an event loop during {name}", longest_turn_ms(simulated[scenario]), "ms", TURN_GOAL_MS)
     table.add("longest turn of an event loop in any scenario",
               max(longest_turn_ms(simulated[scenario]) for scenario in SCENARIOS if scenario in simulated), "ms")
     for scenario, name, goal in ("rack", "a rack", 5), ("third", "a third of the machines", 15):

@@ -24,7 +24,7 @@ import time
 
 from browser import Browser
 from cluster import ENVIRONMENT, HIVEMIND, free_ports
-from figures import Figures
+from figures import TURN_GOAL_MS, Figures
 from phantoms import PhantomCluster
 from processes import process_cpu_seconds
 
@@ -33,7 +33,6 @@ FAILING = 10
 CHANGES_PER_SECOND = 200
 RUNS = 3
 GOAL_S = 2
-STALL_GOAL_MS = 50
 MEMORY_GOAL_MIB = 256
 WATCHERS = 5000
 PAGE_WATCH_S = 20
@@ -215,7 +214,7 @@ class Bench:
         self.cluster.configure()  # the reload resets the longest turn
         self.control.facts()  # waits for the reload
         measure()
-        self.figures.add(f"{name}, longest turn", int(self.control.facts()["longest_busy_us"]) / 1000, "ms", STALL_GOAL_MS)
+        self.figures.add(f"{name}, longest turn", int(self.control.facts()["longest_busy_us"]) / 1000, "ms", TURN_GOAL_MS)
 
 
 def main():

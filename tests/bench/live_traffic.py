@@ -13,7 +13,7 @@ import socket
 import time
 
 from cluster import until
-from figures import Figures
+from figures import TURN_GOAL_MS, Figures
 from traffic_cluster import TrafficCluster
 
 SERVICES_PER_HOST = 500
@@ -80,10 +80,10 @@ def measure(cluster, proxy_count, service_count):
     figures.add("hivemind traffic", time_answer(cluster, service_count, proxy_count), "s", 2)
     cluster.get("/traffic?limit=1000")
     time.sleep(CACHE_S + 1)
-    figures.add("longest turn of an nginx node", max(map(read_longest_turn_ms, proxies)), "ms", 50)
+    figures.add("longest turn of an nginx node", max(map(read_longest_turn_ms, proxies)), "ms", TURN_GOAL_MS)
     with proxies[-1].paused():
         figures.add("hivemind traffic with a silent nginx", time_answer(cluster, service_count, proxy_count - 1), "s", 3)
-    figures.add("longest turn of the control node", read_longest_turn_ms(cluster.control), "ms", 50)
+    figures.add("longest turn of the control node", read_longest_turn_ms(cluster.control), "ms", TURN_GOAL_MS)
     return figures
 
 

@@ -21,7 +21,6 @@ import subprocess
 import namespaces
 from cluster import DEADLINE_S, Cluster, hivemind, until
 from figures import Figures
-from generated_config import SITES
 from nginx_program import nginx_command
 from processes import cpu_seconds
 from site_cluster import GeneratedProxy
@@ -33,7 +32,8 @@ CONNECTIONS = 32
 CONNECTIONS_MAX = 4096  # of each proxy and of the backends
 HANDSHAKES_PER_ROUND = 500
 SITES_PER_COMMIT = 1000
-LARGE_KEEPALIVE = 1024
+# Each site has its own list of 200 networks, and the client's address is the last.
+ALLOWLISTS = {f"office-{site}.{ZONE}": [*(f"13.{number}.{site}.0/24" for number in range(199)), "127.0.0.1"] for site in range(50)}
 TLS_NAMES = [f"site-{number}.{ZONE}" for number in range(5000)]
 
 # The benchmark has its own network namespace. These ports are below those that free_ports() gives to the generated nginx.
@@ -158,7 +158,7 @@ def start_node(cluster):
     services = [f"{{name: {name}, port: {port}, vhosts: [{name}.{ZONE}], check: {{none: true}}}}"
                 for name, ports in list_services().items() for port in ports]
     services += [f"{{name: site, port: {port}}}" for port in SHOP_PORTS]  # for the declared sites
-    services += [f"{{name: wiki, port: {port}}}" for port in SHOP_PORTS]
+    services += [f"{{name: {name}, port: {port}}}" for name in ("wiki", "office") for port in SHOP_PORTS]
     services += [f"{{name: sso, port: {LOGIN_PORT}}}"]
     node = cluster.add("c1", NODE_PORT, "control, dns, host",
                        f"control: {{bootstrap: true}}\ndns: {{listen: [127.0.0.1], zones: [{{name: {ZONE}}}]}}\n"
@@ -167,14 +167,10 @@ def start_node(cluster):
     return node
 
 
-def start_generated_nginx(stack, cluster, name, keepalive=None):
-    """Returns a GeneratedProxy. `keepalive` replaces the value in the generated upstream."""
-    proxy = stack.enter_context(GeneratedProxy(cluster, name, NODE_PORT))
-    files = {"conf": (proxy.dir / "conf").read_text().replace("events { }", EVENTS), "conf.d/tls.conf": TLS_PROTOCOLS}
-    if keepalive:
-        files[SITES], count = re.subn(r"keepalive \d+;", f"keepalive {keepalive};", (proxy.dir / SITES).read_text())
-        assert count == 1
-    proxy.reload_with(files)
+def start_generated_nginx(stack, cluster):
+    """Returns a GeneratedProxy."""
+    proxy = stack.enter_context(GeneratedProxy(cluster, "generated", NODE_PORT))
+    proxy.reload_with({"conf": (proxy.dir / "conf").read_text().replace("events { }", EVENTS), "conf.d/tls.conf": TLS_PROTOCOLS})
     until("nginx serves the services", lambda: all(proxy.get(f"{service}.{ZONE}") == "200 hello" for service in list_services()))
     return proxy
 
@@ -252,13 +248,12 @@ def run_workloads(stack, rounds):
     static = start_static_nginx(stack, cluster.dir, certificate)
     haproxy = start_haproxy(stack, cluster.dir, certificate)
     node = start_node(cluster)
-    proxy = start_generated_nginx(stack, cluster, "generated")
+    proxy = start_generated_nginx(stack, cluster)
     generated = as_candidate(proxy)
-    enlarged = as_candidate(start_generated_nginx(stack, cluster, "enlarged", LARGE_KEEPALIVE))
     figures = Figures("All processes run on one core.",
                       f"Each proxy has one worker or thread, no access log, and a limit of {CONNECTIONS_MAX} connections.",
                       "The static nginx has `keepalive 64` in the upstream of each service, and HAProxy has `http-reuse always`.",
-                      "For the login, the static nginx checks no login.",
+                      "The static nginx checks no login and no allowlist.",
                       "TLS uses version 1.3, an ECDSA certificate with P-256, and OpenSSL without its configuration file.")
 
     def add_rows(name, value, static_value, haproxy_value=None, goal=None):
@@ -270,14 +265,16 @@ def run_workloads(stack, rounds):
     add_rows("one site", *measure_together(rounds, *loads), goal=1.25)
 
     hosts = [f"{name}.{ZONE}" for name in BUSY_SERVICES]
-    loads = [(candidate, clients.send_requests, hosts) for candidate in (generated, enlarged, static, haproxy)]
-    default_value, enlarged_value, *peer_values = measure_together(rounds, *loads)
-    add_rows(f"{len(hosts)} busy services", default_value, *peer_values)
-    add_rows(f"{len(hosts)} busy services, keepalive {LARGE_KEEPALIVE}", enlarged_value, *peer_values)
+    loads = [(candidate, clients.send_requests, hosts) for candidate in (generated, static, haproxy)]
+    add_rows(f"{len(hosts)} busy services", *measure_together(rounds, *loads), goal=1.25)
 
     apply(node, site(WIKI, "wiki", login={"service": "sso", "path": "/check"}))
     loads = [(generated, clients.send_requests, [WIKI]), (static, clients.send_requests, [SHOP])]
     add_rows("login whose answer has a body", *measure_together(rounds, *loads), goal=2.3)
+
+    apply(node, *(site(name, "office", allow=networks) for name, networks in ALLOWLISTS.items()))
+    loads = [(generated, clients.send_requests, list(ALLOWLISTS)), (static, clients.send_requests, [SHOP])]
+    add_rows(f"allowlist of 200 networks, {len(ALLOWLISTS)} sites", *measure_together(rounds, *loads), goal=1.5)
 
     for first in range(0, len(TLS_NAMES), SITES_PER_COMMIT):
         apply(node, *(site(name, "site") for name in TLS_NAMES[first:first + SITES_PER_COMMIT]))
