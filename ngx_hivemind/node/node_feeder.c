@@ -3,7 +3,6 @@
 #include "core/base/utf8.h"
 #include "core/io/daemon/address_monitor.h"
 #include "core/io/os/address_cache.h"
-#include "core/io/os/boot_id.h"
 #include "core/io/os/loop_handles.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/runtime/store_requests.h"
@@ -19,6 +18,8 @@
 #include "ngx_hivemind/node/traffic_report.h"
 #include "ngx_hivemind/protocol/requests.h"
 #include "ngx_hivemind/routing/route_builder.h"
+
+#include <hivemind/system.h>
 
 #include <hivemind/sites.h>
 

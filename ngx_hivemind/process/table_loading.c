@@ -1,7 +1,8 @@
 #include "ngx_hivemind/process/table_loading.h"
 
-#include "core/io/os/boot_id.h"
 #include "ngx_hivemind/process/shared_memory.h"
+
+#include <hivemind/system.h>
 
 #include <sys/fsuid.h>
 

@@ -1,6 +1,6 @@
-#include "core/io/os/boot_id.h"
-
 #include "core/io/os/text_file.h"
+
+#include <hivemind/system.h>
 
 #include <string.h>
 

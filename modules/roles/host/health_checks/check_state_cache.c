@@ -2,8 +2,9 @@
  * fails, and failing services remain a last resort. This applies only if the node is still the
  * same member. A removed node was offline for long or had crashed, so its services must pass a
  * check first. */
-#include "core/io/os/boot_id.h"
 #include "modules/roles/host/host.h"
+
+#include <hivemind/system.h>
 
 #define PASSED_CHECKS_FILE "passed"
 

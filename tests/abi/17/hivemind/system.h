@@ -47,6 +47,10 @@ static inline uint64_t hm_thread_cpu_us(void)
     return (uint64_t)used.tv_sec * 1000000 + (uint64_t)used.tv_nsec / 1000;
 }
 
+/* Returns a value that changes with every boot, or 0 if /proc cannot be read. Data directories and
+ * saved routing tables contain values that derive from the result. */
+uint64_t hm_boot_id(void);
+
 /* ---- threads and processes ---- */
 
 /* Starts a thread with signals blocked, because the main thread handles them. The signals of the
