@@ -12,6 +12,7 @@ module = {
     'query_process.c',
     'remote_writes.c',
     'replica.c',
+    'replica_clock.c',
     'replica_placement.c',
     'replication.c',
     'requests.c',

@@ -1,6 +1,6 @@
 #include "modules/roles/store/replica.h"
-#include "modules/roles/store/clock_file.h"
 #include "modules/roles/store/pull_page.h"
+#include "modules/roles/store/replica_clock.h"
 #include "modules/roles/store/resync_backup.h"
 #include "modules/roles/store/row_merge.h"
 #include "modules/roles/store/write_order.h"
@@ -122,17 +122,6 @@ static void load_vector(struct hm_store_replica *replica)
     sqlite3_reset(statement);
 }
 
-/* Continues after the timestamps that the previous run sent without committing them. Ignores them
- * if they are far ahead of a plausible clock, because the peers have rejected such timestamps. */
-static void restore_clock(struct hm_store_replica *replica, uint64_t now_ms)
-{
-    uint64_t saved = hm_store_load_clock(replica->path);
-    bool is_clock_behind = now_ms < HM_STORE_MS(replica->last);
-    if (is_clock_behind || HM_STORE_MS(saved) <= now_ms + HM_STORE_AHEAD_MS) {
-        replica->last = hm_max(replica->last, saved);
-    }
-}
-
 enum hm_status hm_store_replica_open(struct hm_store_replica *replica, const char *path,
                                      uint64_t dataset, uint8_t number, uint32_t added,
                                      uint64_t now_ms)
@@ -144,7 +133,7 @@ enum hm_status hm_store_replica_open(struct hm_store_replica *replica, const cha
     }
     replica->path = hm_copy_text(path);
     load_vector(replica);
-    restore_clock(replica, now_ms);
+    hm_store_replica_restore_clock(replica, now_ms);
     status = hm_store_file_error(&replica->file);
     if (status != HM_OK) {
         hm_store_replica_close(replica);

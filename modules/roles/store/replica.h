@@ -55,6 +55,7 @@ struct hm_store_replica {
     uint32_t next_cell;
     bool is_pulling; /* a pull is in flight; if false, a pull response is stale and is ignored */
     uint64_t last;   /* the highest timestamp seen */
+    uint64_t flushed_peer_time; /* the `peer_time` in the clock file; 0: none */
     struct hm_store_replica_peer peers[HM_STORE_REPLICAS_MAX];
     size_t peer_count;
     /* The current transaction. Its rows are in `arena`. */

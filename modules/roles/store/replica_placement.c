@@ -1,5 +1,6 @@
 /* Manages datasets and the placement of their replicas. Each dataset has a committed record. */
 #include "modules/roles/store/clock_file.h"
+#include "modules/roles/store/replica_clock.h"
 #include "modules/roles/store/store.h"
 
 #include <hivemind/base.h>
@@ -55,6 +56,7 @@ static void close_replica(struct hm_store_files *files)
     if (files->is_open) {
         HM_SCOPED_LOCK(&files->lock);
         files->is_undone |= files->replica.is_open;
+        hm_store_replica_save_clean_stop(&files->replica);
         hm_store_replica_close(&files->replica);
         hm_store_file_close(&files->reads);
         files->is_open = false;

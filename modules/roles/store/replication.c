@@ -1,6 +1,6 @@
 /* Replication. Changes are pushed to the other replicas while they are committed locally. Once a
  * second, each replica also pulls missed changes from another replica (anti-entropy). */
-#include "modules/roles/store/clock_file.h"
+#include "modules/roles/store/replica_clock.h"
 #include "modules/roles/store/row_merge.h"
 #include "modules/roles/store/store.h"
 
@@ -164,9 +164,7 @@ static struct hm_store_job *create_follow_up(const struct hm_store_job *cause,
 static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
                          struct hm_store_files *files)
 {
-    if (files->replica.peer_count) { /* before any timestamp of this batch reaches a peer */
-        hm_store_save_clock(files->path, files->replica.last);
-    }
+    hm_store_replica_save_clock(&files->replica);
     struct hm_store_job *push = create_follow_up(first, send_push);
     uint64_t time = push->time = hm_store_replica_push(&files->replica, &push->body);
     if (time) {

@@ -1,8 +1,9 @@
-store = declare_dependency(dependencies: [module_dependency['store'], output])
+store = declare_dependency(dependencies: [module_dependency['store'], output, declare_dependency(link_with: io_lib)])
 
 unit_tests += [
   ['request_numbers', files('test_request_numbers.c'), [base]],
   ['row_merge', files('test_row_merge.c'), [store]],
+  ['store_clock', files('test_store_clock.c'), [store, declare_dependency(link_args: '-Wl,--wrap=hm_boot_id')]],
   ['store_leave', files('test_store_leave.c'), [store, declare_dependency(link_args: '-Wl,--wrap=poll')]],
   ['store_replica', files('test_store_replica.c'), [store]],
 ]
