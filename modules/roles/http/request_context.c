@@ -325,12 +325,15 @@ void hm_http_respond_bytes(struct hm_http_call *call, unsigned http_status, cons
 {
     char tag[HM_HTTP_TAG_BYTES];
     size_t bytes = body->size;
-    bool tagged = http_status == 200 && strcmp(call->route->method, "GET") == 0;
+    bool is_storable = http_status == 200 && strcmp(call->route->method, "GET") == 0;
+    bool tagged = is_storable && !call->omits_etag;
     snprintf(tag, sizeof tag, "\"%016llx\"",
              tagged ? (unsigned long long)hm_hash(0, hm_buf_view(body)) : 0ull);
     struct MHD_Response *response = hm_http_response(body, type);
     if (tagged) {
         hm_http_response_header(response, "ETag", tag);
+    }
+    if (is_storable) {
         hm_http_response_header(response, "Cache-Control", "private, no-cache");
     }
     send_reply(call, http_status, response, tagged ? tag : NULL, bytes);
@@ -488,6 +491,27 @@ static bool find_route(struct hm_http_call *call, const struct hm_http_target *t
     return call->route != NULL;
 }
 
+/* Refuses a write with a precondition, which no route evaluates. Returns false after sending a
+ * response. */
+static bool check_preconditions(struct hm_http_call *call, const struct hm_http_target *target)
+{
+    if (hm_http_reads(call->request->method)) {
+        call->omits_etag = hm_http_routes_accept_update(call->api->routes, target);
+        return true;
+    }
+    static const char *const headers[] = {"If-Match", "If-None-Match"};
+    HM_EACH(headers, HM_COUNT(headers), header) {
+        if (hm_http_header(call->request, *header)) {
+            hm_http_refuse(call, 400,
+                           "cannot evaluate the header %s: conditional writes are not supported. "
+                           "Nothing was changed. To write unconditionally, omit the header",
+                           *header);
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Parses the target, finds its route, and checks the client's permission. Returns false after
  * sending a response. */
 static bool admit_request(struct hm_http_call *call, struct hm_http_target *target)
@@ -502,7 +526,7 @@ static bool admit_request(struct hm_http_call *call, struct hm_http_target *targ
         return false;
     }
     return find_route(call, target) && hm_http_is_allowed(call, call->route->right) &&
-           hm_http_may_return_rows(call);
+           hm_http_may_return_rows(call) && (extension || check_preconditions(call, target));
 }
 
 static void dispatch_request(struct hm_http_call *call, bool shares)

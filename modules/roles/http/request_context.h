@@ -90,6 +90,9 @@ struct hm_http_call {
     const char *subject; /* the service or name that is changed, in `arena`; NULL: no single one */
     struct hm_buf sites; /* for the next query */
     const struct hm_http_registration *registration; /* for all further queries; in `arena` */
+    /* The URL accepts PUT or PATCH. Clients such as httplib2 would return its ETag in If-Match,
+     * which is refused. */
+    bool omits_etag;
     bool by_cookie;
     bool versioned;                        /* the client asked for HM_HTTP_MEDIA_TYPE */
     bool is_restarting;                    /* a blocking query has woken, and restarts */

@@ -108,6 +108,18 @@ const struct hm_http_route *hm_http_routes_find(const struct hm_http_route *cons
     return NULL;
 }
 
+bool hm_http_routes_accept_update(const struct hm_http_route *const *routes,
+                                  const struct hm_http_target *target)
+{
+    for (size_t i = 0; routes[i]; i++) {
+        bool is_update = has_method(routes[i], "PUT") || has_method(routes[i], "PATCH");
+        if (is_update && route_matches(routes[i], target)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- its parameters ---- */
 
 /* Sets a parameter from the URL. A parameter that is a list may be repeated. */

@@ -51,6 +51,10 @@ const struct hm_http_route *hm_http_routes_find(const struct hm_http_route *cons
                                                 unsigned *http_status, struct hm_buf *allow,
                                                 struct hm_buf *why);
 
+/* Returns true if one of the NULL-terminated `routes` accepts PUT or PATCH for the target. */
+[[nodiscard]] bool hm_http_routes_accept_update(const struct hm_http_route *const *routes,
+                                                const struct hm_http_target *target);
+
 /* Parses the parameters. `body` may be empty. Returns NULL, with a message in `why`, if any is
  * invalid. */
 struct hm_conf *hm_http_routes_read(const struct hm_http_route *route,
