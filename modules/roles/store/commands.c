@@ -7,6 +7,7 @@
 #include <hivemind/base.h>
 #include <hivemind/command.h>
 #include <hivemind/json.h>
+#include <hivemind/module.h>
 #include <hivemind/system.h>
 
 #include <math.h>
@@ -23,16 +24,14 @@
 
 /* ---- requests ---- */
 
-/* Sends a request to the store role and parses the JSON response into `*json`. If `prints_result`
- * is set, the response also becomes the command's JSON output. Returns an exit code, 0 on
- * success. */
-static int request_store(struct hm_cli *cli, uint32_t number,
-                         const struct hm_store_message *message, uint32_t wait_ms,
-                         bool prints_result, json_t **json)
+/* Sends a request to the store role. Returns an exit code, 0 on success. After an error, which is
+ * printed, `reply->status` is its cause. */
+static int send_request(struct hm_cli *cli, uint32_t number, const struct hm_store_message *message,
+                        uint32_t wait_ms, struct hm_cli_reply *reply)
 {
-    struct hm_cli_reply answer;
     HM_LOCAL(hm_buf, body);
     HM_LOCAL(hm_arena, arena);
+    *reply = (struct hm_cli_reply){.status = HM_TOO_LARGE};
     if (message) {
         hm_store_encode(&body, message);
         if (hm_store_decode(hm_buf_view(&body), message->kind, &arena,
@@ -43,7 +42,23 @@ static int request_store(struct hm_cli *cli, uint32_t number,
                                 HM_ROW_KEY_BYTES_MAX, HM_WIRE_TEXT_BYTES_MAX);
         }
     }
-    int code = hm_cli_request(cli, number, body.data, body.size, wait_ms, &answer);
+    if (body.size > HM_MODULE_REQUEST_BYTES_MAX) { /* the node may close the connection */
+        return hm_cli_error(cli, HM_TOO_LARGE,
+                            "the request has %zu bytes, but a row is limited to %u bytes",
+                            body.size, HM_ROW_BYTES_MAX);
+    }
+    return hm_cli_request(cli, number, body.data, body.size, wait_ms, reply);
+}
+
+/* Sends a request to the store role and parses the JSON response into `*json`. If `prints_result`
+ * is set, the response also becomes the command's JSON output. Returns an exit code, 0 on
+ * success. */
+static int request_store(struct hm_cli *cli, uint32_t number,
+                         const struct hm_store_message *message, uint32_t wait_ms,
+                         bool prints_result, json_t **json)
+{
+    struct hm_cli_reply answer;
+    int code = send_request(cli, number, message, wait_ms, &answer);
     if (code == 0 && (!(*json = json_loadb((const char *)answer.body, answer.size, 0, NULL)) ||
                       (prints_result && !hm_cli_json_value(cli, NULL, answer.body, answer.size)))) {
         code = hm_cli_error(cli, HM_BAD_BYTES, "the node's response is not valid JSON");
@@ -201,18 +216,17 @@ static int run_status(struct hm_cli *cli)
 
 /* ---- writing ---- */
 
-static int write_changes(struct hm_cli *cli, struct hm_store_change *changes, uint32_t count,
-                         bool prints_result)
+static int write_change(struct hm_cli *cli, struct hm_store_change *change)
 {
     struct timespec began;
     struct timespec ended;
     json_auto_t *json = NULL;
     struct hm_store_message message = HM_STORE_MSG(store_write, .dataset = dataset_name(cli),
-                                                   .changes = changes, .changes_count = count);
+                                                   .changes = change, .changes_count = 1);
     clock_gettime(CLOCK_MONOTONIC, &began);
-    int code = request_store(cli, HM_STORE_REQUEST_WRITE, &message, WAIT_MS, prints_result, &json);
+    int code = request_store(cli, HM_STORE_REQUEST_WRITE, &message, WAIT_MS, true, &json);
     clock_gettime(CLOCK_MONOTONIC, &ended);
-    if (code == 0 && prints_result) {
+    if (code == 0) {
         hm_cli_print(cli, "saved on %d of %d replicas, %.1f ms",
                      (int)json_integer_value(json_object_get(json, "acks")),
                      (int)json_integer_value(json_object_get(json, "replicas")),
@@ -286,7 +300,7 @@ static int change_row(struct hm_cli *cli, enum hm_store_change_kind what, json_t
     if (row) {
         change.row = hm_store_json_text(row, &arena);
     }
-    return write_changes(cli, &change, 1, true);
+    return write_change(cli, &change);
 }
 
 static int run_set(struct hm_cli *cli)
@@ -380,6 +394,35 @@ static void print_rows(struct hm_cli *cli, const json_t *rows, bool as_lines)
     }
 }
 
+/* Prints the remaining parts of the last row of the response `list`, as lines for `import`. */
+static int export_parts(struct hm_cli *cli, const json_t *list)
+{
+    const json_t *rows = json_object_get(list, "rows");
+    const char *key = hm_json_text_at(json_array_get(rows, json_array_size(rows) - 1), "key");
+    HM_LOCAL(hm_buf, after);
+    hm_buf_append_text(&after, hm_json_text_at(list, "after_field"));
+    while (after.size && !ferror(stdout)) {
+        json_auto_t *part = nullptr;
+        struct hm_store_message message =
+            HM_STORE_MSG(store_read, .dataset = dataset_name(cli), .single = true,
+                         .key = hm_bytes_of_text(key), .after = hm_buf_view(&after));
+        int code = request_store(cli, HM_STORE_REQUEST_READ, &message, WAIT_MS, false, &part);
+        if (code == hm_status_exit_code(HM_NOT_FOUND)) { /* the row was deleted meanwhile */
+            json_auto_t *line = json_pack("{s:s}", "delete", key);
+            print_line(line);
+            return 0;
+        }
+        if (code != 0) {
+            return code;
+        }
+        json_auto_t *line =
+            json_pack("{s:s, s:O?}", HM_STORE_MERGE, key, "row", json_object_get(part, "row"));
+        print_line(line);
+        hm_buf_set(&after, hm_bytes_of_text(hm_json_text_at(part, "after_field")));
+    }
+    return 0;
+}
+
 /* Fetches rows page by page and prints them as lines or as a table. With --last, the pages
  * arrive in reverse order and are printed at the end. `version` receives the version of the
  * first page. */
@@ -416,6 +459,7 @@ static int read_rows(struct hm_cli *cli, struct hm_store_read *read, bool as_lin
             read->max_count -= (uint32_t)count;
         } else {
             print_rows(cli, rows, as_lines);
+            code = export_parts(cli, json);
         }
         if (is_first) {
             hm_buf_set(version, hm_bytes_of_text(hm_json_text_at(json, "version")));
@@ -423,7 +467,7 @@ static int read_rows(struct hm_cli *cli, struct hm_store_read *read, bool as_lin
         json_decref(page);
         page = json_incref(rows);
         gone = 0;
-        more = json_is_true(json_object_get(json, "more")) && !ferror(stdout);
+        more = code == 0 && json_is_true(json_object_get(json, "more")) && !ferror(stdout);
     }
     json_array_foreach(last, i, rows) {
         print_rows(cli, rows, as_lines);
@@ -453,7 +497,7 @@ static int run_list(struct hm_cli *cli)
 
 static int run_export(struct hm_cli *cli)
 {
-    struct hm_store_read read = {.dataset = dataset_name(cli)};
+    struct hm_store_read read = {.dataset = dataset_name(cli), .max_count = HM_STORE_READ_IN_PARTS};
     HM_LOCAL(hm_buf, version);
     return read_rows(cli, &read, true, &version);
 }
@@ -504,61 +548,137 @@ static int run_query(struct hm_cli *cli)
     return 0;
 }
 
-static int run_import(struct hm_cli *cli)
-{
+/* ---- importing ---- */
+
+struct import {
+    struct hm_cli *cli;
+    /* The current batch, whose keys and rows are in `arena`. */
     struct hm_store_change changes[IMPORT_BATCH_ROWS];
-    HM_LOCAL(hm_arena, arena);
-    uint32_t count = 0;
-    unsigned long line = 0;
-    unsigned long first = 0; /* first line of the current batch */
-    unsigned long rows = 0;
-    size_t bytes = 0;
-    size_t capacity = 0;
-    char *text = NULL;
-    ssize_t size = 0;
-    int code = 0;
-    while (code == 0 && size >= 0) {
-        size = getline(&text, &capacity, stdin);
-        line++;
-        if (size > 1) {
-            json_error_t error;
-            json_auto_t *json = json_loadb(text, (size_t)size, 0, &error);
-            if (hm_store_json_change(json, &arena, &changes[count])) {
-                const json_t *until = json_object_get(json_object_get(json, "row"), "until");
-                /* Also skip rows that would expire during the write. */
-                if (hm_expiry_ms(until) < (int64_t)hm_wall_ms() + WAIT_MS) {
-                    (void)hm_cli_error(cli, HM_OK, "skipped line %lu: row %.*s has expired", line,
-                                       HM_TEXT(changes[count].key));
-                    continue;
-                }
-                if (!count) {
-                    first = line;
-                }
-                bytes += changes[count++].row.size;
-                rows++;
-            } else {
-                code = hm_cli_error(cli, HM_BAD_ARGUMENT,
-                                    "line %lu does not have the form {\"put\": KEY, \"row\": "
-                                    "{..}}%s%s; the preceding lines were imported",
-                                    line, json ? "" : ": ", json ? "" : error.text);
-            }
-        }
-        if (count &&
-            (code || size < 0 || count == IMPORT_BATCH_ROWS || bytes > HM_ROW_FILE_BYTES_MAX)) {
-            int written = write_changes(cli, changes, count, false);
-            if (written) {
-                (void)hm_cli_error(cli, HM_OK, "the lines before line %lu were imported", first);
-                code = written;
-            }
-            hm_arena_clear(&arena);
-            count = 0;
-            bytes = 0;
+    unsigned long lines[IMPORT_BATCH_ROWS];
+    uint32_t count;
+    size_t bytes;
+    struct hm_arena arena;
+    unsigned long row_count; /* a row in several parts counts once */
+    unsigned long refused_count;
+};
+
+/* Writes `count` changes of the batch, beginning at `first`. If the store refuses them, sends each
+ * change alone, so that one row cannot keep the other rows out. Returns an exit code for any other
+ * error, such as a full disk. */
+static int import_changes(struct import *import, uint32_t first, uint32_t count)
+{
+    struct hm_cli *cli = import->cli;
+    struct hm_cli_reply reply;
+    struct hm_store_message message =
+        HM_STORE_MSG(store_write, .dataset = dataset_name(cli), .changes = &import->changes[first],
+                     .changes_count = count);
+    int code = send_request(cli, HM_STORE_REQUEST_WRITE, &message, WAIT_MS, &reply);
+    if (code == 0) {
+        return 0;
+    }
+    if (reply.status != HM_TOO_LARGE && reply.status != HM_BAD_ARGUMENT) {
+        (void)hm_cli_error(cli, HM_OK, "the lines before line %lu were imported%s",
+                           import->lines[first],
+                           import->refused_count ? ", except the refused lines" : "");
+        return code;
+    }
+    if (count == 1) {
+        (void)hm_cli_error(cli, HM_OK, "line %lu was refused", import->lines[first]);
+        import->refused_count++;
+        return 0;
+    }
+    code = 0;
+    for (uint32_t i = 0; i < count && code == 0; i++) {
+        code = import_changes(import, first + i, 1);
+    }
+    return code;
+}
+
+static int flush_batch(struct import *import)
+{
+    int code = import->count ? import_changes(import, 0, import->count) : 0;
+    hm_arena_clear(&import->arena);
+    import->count = 0;
+    import->bytes = 0;
+    return code;
+}
+
+/* Parses a line: a change as in an HTTP request, or a further part of an exported row. */
+static bool parse_line(const json_t *json, struct hm_arena *arena, struct hm_store_change *out)
+{
+    const char *key = json_string_value(json_object_get(json, HM_STORE_MERGE));
+    const json_t *row = json_object_get(json, "row");
+    if (!key || !row || json_object_size(json) != 2) {
+        return hm_store_json_change(json, arena, out);
+    }
+    *out = (struct hm_store_change){.what = HM_STORE_PATCH,
+                                    .key = hm_arena_copy(arena, hm_bytes_of_text(key)),
+                                    .row = hm_store_json_text(row, arena),
+                                    .behind = hm_bytes_of_text(HM_STORE_MERGE)};
+    return true;
+}
+
+static int import_line(struct import *import, unsigned long line, const char *text, size_t size)
+{
+    if (import->count == IMPORT_BATCH_ROWS || import->bytes + size > HM_ROW_BYTES_MAX) {
+        int code = flush_batch(import);
+        if (code != 0) {
+            return code;
         }
     }
-    free(text);
+    json_error_t error;
+    json_auto_t *json = json_loadb(text, size, 0, &error);
+    struct hm_store_change *change = &import->changes[import->count];
+    if (!parse_line(json, &import->arena, change)) {
+        int code = flush_batch(import);
+        return code ? code
+                    : hm_cli_error(import->cli, HM_BAD_ARGUMENT,
+                                   "line %lu does not have the form {\"put\": KEY, \"row\": "
+                                   "{..}}%s%s; the preceding lines were imported",
+                                   line, json ? "" : ": ", json ? "" : error.text);
+    }
+    const json_t *until = json_object_get(json_object_get(json, "row"), "until");
+    /* Also skip rows that would expire during the write. */
+    if (hm_expiry_ms(until) < (int64_t)hm_wall_ms() + WAIT_MS) {
+        (void)hm_cli_error(import->cli, HM_OK, "skipped line %lu: row %.*s has expired", line,
+                           HM_TEXT(change->key));
+        return 0;
+    }
+    import->lines[import->count++] = line;
+    import->bytes += size;
+    if (change->behind.size == 0) {
+        import->row_count++;
+    }
+    return 0;
+}
+
+static int run_import(struct hm_cli *cli)
+{
+    struct import import = {.cli = cli};
+    unsigned long line = 0;
+    size_t capacity = 0;
+    char *text = NULL;
+    int code = 0;
+    for (ssize_t size; code == 0 && (size = getline(&text, &capacity, stdin)) >= 0;) {
+        line++;
+        if (size > 1) {
+            code = import_line(&import, line, text, (size_t)size);
+        }
+    }
     if (code == 0) {
-        hm_cli_print(cli, "%lu rows imported", rows);
-        hm_cli_json_number(cli, NULL, rows);
+        code = flush_batch(&import);
+    }
+    free(text);
+    hm_arena_fini(&import.arena);
+    if (code == 0 && import.refused_count) {
+        return hm_cli_error(cli, HM_TOO_LARGE,
+                            "the import is incomplete: %lu of %lu lines were refused. Correct "
+                            "those lines, and import them again",
+                            import.refused_count, line);
+    }
+    if (code == 0) {
+        hm_cli_print(cli, "%lu rows imported", import.row_count);
+        hm_cli_json_number(cli, NULL, import.row_count);
     }
     return code;
 }
@@ -605,8 +725,12 @@ static const struct hm_cli_command all[] = {
     {"remove", "DATASET NODE", .help = "remove the replica from a node", .example = "blog web2",
      .run = run_remove},
     {"export", "DATASET", .help = "print all rows, one JSON object per line", .example = "blog",
+     .doc = "Print all rows, one JSON object per line. If concurrent patches have grown a row "
+            "beyond the limits, further lines with the key \"merge\" contain the rest of that row.",
      .run = run_export},
     {"import", "DATASET", .help = "import exported rows from standard input", .example = "blog",
+     .doc = "Import exported rows from standard input. If the store refuses a line, the command "
+            "names that line, imports the other lines, and exits with code 1.",
      .run = run_import},
     {"query-file", "FILE", .help = "query a dataset file without a running node",
      .doc =

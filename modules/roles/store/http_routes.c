@@ -70,6 +70,8 @@ static bool encode_row_change(const struct hm_http_input *input, struct hm_http_
     if (change.what != HM_STORE_DELETE) {
         change.for_ms = (uint64_t)hm_conf_duration(input->parameters, "ttl");
         change.by = get_text(input, "by");
+    }
+    if (change.by.size) { /* otherwise a client could send HM_STORE_MERGE */
         change.behind = get_text(input, "behind");
     }
     encode_write(input, &change, 1, message);
@@ -153,8 +155,8 @@ static struct hm_store_message build_query(const struct hm_http_input *input)
         query.store_read.after = get_text(input, "after");
         query.store_read.before = get_text(input, "before");
         query.store_read.last = hm_conf_is_set(values, "last");
-        query.store_read.max_count =
-            (uint32_t)hm_conf_integer(values, query.store_read.last ? "last" : "first");
+        int64_t count = hm_conf_integer(values, query.store_read.last ? "last" : "first");
+        query.store_read.max_count = hm_min((uint32_t)count, HM_STORE_READ_IN_PARTS - 1);
     }
     return query;
 }

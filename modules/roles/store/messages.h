@@ -32,6 +32,17 @@ enum hm_store_request {
 
 /* store_change.what */
 enum hm_store_change_kind { HM_STORE_PUT = 1, HM_STORE_PATCH, HM_STORE_DELETE, HM_STORE_APPEND };
+/* Concurrent patches can merge into a row beyond the limits of a write, and even of a response. An
+ * export reads such a row in parts, and an import merges the parts. Both use values that have no
+ * effect in release 2.1, whose replicas therefore return whole rows and refuse to exceed a limit.
+ */
+
+/* store_read.max_count without `last`: a list ends after the first part of such a row. The response
+ * then has the key "after_field", whose value is the `after` of a single read of the next part. */
+#define HM_STORE_READ_IN_PARTS UINT32_MAX
+/* store_change.behind of a patch without `by`: the patch is a further part of a row. */
+#define HM_STORE_MERGE "merge"
+
 /* store_manage.what */
 enum hm_store_manage_kind { HM_STORE_CREATE = 1, HM_STORE_DROP, HM_STORE_ADD, HM_STORE_REMOVE };
 

@@ -5,7 +5,7 @@
 #include "modules/roles/store/messages.h"
 #include "modules/roles/store/sqlite_file.h"
 
-#define HM_PULL_PAGE_BYTES (HM_ROW_BYTES_MAX + (88u << 10)) /* maximum size of a pull response */
+#define HM_PULL_PAGE_BYTES HM_ROW_BYTES_MAX /* maximum size of a pull response */
 
 /* Adds the rows changed after the timestamp `after` to `out`, resuming where the previous page
  * ended. Sets the cursor in `out` if rows remain. The rows are allocated in `arena`. A read error

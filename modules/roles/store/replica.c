@@ -19,7 +19,7 @@
 #define EXPIRY_BATCH       1000   /* maximum number of expired rows deleted per tick */
 /* Capacity of message store_row: every replica may have set different fields. Only forged
  * changes exceed it. */
-#define ROW_CELLS_MAX (HM_STORE_REPLICAS_MAX * (HM_ROW_FIELDS_MAX + 6))
+#define ROW_CELLS_MAX (HM_STORE_REPLICAS_MAX * (HM_ROW_FIELDS_MAX + 4))
 #define ROW_HAS_ENDED 0 /* extends enum hm_store_change_kind: deletes only the expired row */
 
 /* ---- timestamps (hybrid logical clock) ---- */
@@ -211,10 +211,19 @@ static struct hm_store_row load_row(struct hm_store_replica *replica, struct hm_
     return row;
 }
 
-/* Merges changes into a stored row. Returns false, without changing the row, if the result would
- * exceed the size limits. */
+/* Returns true if a client's change may result in this row. The parts of an exported row may add up
+ * to what concurrent patches on all replicas can produce. */
+static bool is_size_allowed(const struct hm_store_change *change, const struct hm_store_row *row)
+{
+    bool is_part = change->what == HM_STORE_PATCH && change->by.size == 0 &&
+                   hm_text_is(change->behind, HM_STORE_MERGE);
+    return hm_row_fits(row, is_part ? HM_STORE_REPLICAS_MAX : 1);
+}
+
+/* Merges changes into a stored row. `cause` is the client's change, or nullptr for a peer's
+ * changes. Returns false, without changing the row, if the result would exceed the size limits. */
 static bool merge_row(struct hm_store_replica *replica, const struct hm_store_row *changes,
-                      bool is_client)
+                      const struct hm_store_change *cause)
 {
     uint64_t time = 0;
     HM_LOCAL(hm_buf, cells);
@@ -226,16 +235,13 @@ static bool merge_row(struct hm_store_replica *replica, const struct hm_store_ro
     if (!hm_row_merge(&row, changes, replica->vector.forgotten, &arena)) {
         return true;
     }
-    if (row.cells_count > ROW_CELLS_MAX) {
+    if (row.cells_count > ROW_CELLS_MAX || (cause && !is_size_allowed(cause, &row))) {
         return false;
     }
     /* A row's timestamp never decreases, so that paging in timestamp order skips no row. */
     time = hm_max(time, hm_row_time(&row));
     hm_store_encode(&cells,
                     &(struct hm_store_message){.kind = HM_KIND_store_row, .store_row = row});
-    if (is_client && (row.cells_count > HM_ROW_FIELDS_MAX + 3 || cells.size > HM_PULL_PAGE_BYTES)) {
-        return false;
-    }
     replica->vector.sum ^= sum ^ hm_row_sum(&row, changes->key);
     hm_store_step(&replica->file,
                   hm_store_sql(&replica->file, "INSERT OR REPLACE INTO kept VALUES (?, ?, ?, ?)",
@@ -337,7 +343,7 @@ static bool write_row(struct hm_store_replica *replica, uint64_t now_ms,
         changes->cells[i].time = time;
         changes->cells[i].writer = replica->vector.writer;
     }
-    bool fits = merge_row(replica, changes, true);
+    bool fits = merge_row(replica, changes, change);
     keep_for_push(replica, changes);
     hm_vector_raise(&replica->vector, replica->vector.writer, time, time);
     return fits;
@@ -535,7 +541,7 @@ static bool apply_row_changes(struct hm_store_replica *replica, uint64_t now_ms,
     if (replica->vector.writer && new.cells[0].name.size == 0 && new.cells[0].row % step == 1) {
         own = load_row(replica, new.key, NULL, &replica->arena);
     }
-    if (!merge_row(replica, &new, false)) {
+    if (!merge_row(replica, &new, nullptr)) {
         return false;
     }
     if (own.cells_count && own.cells[0].row + step == new.cells[0].row) {

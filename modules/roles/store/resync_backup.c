@@ -12,7 +12,21 @@
 
 #define SPARE_BYTES (64u << 20) /* disk space that PATH.before leaves free */
 
-/* Prints the changes of a row that `has` lacks, as a line for `hivemind store import`. */
+/* Prints the fields for the current line, and begins a further line for each further part. */
+static void print_fields(const struct hm_store_row *row, struct hm_bytes key, struct hm_buf *out)
+{
+    struct hm_bytes after = {};
+    do {
+        if (after.size) {
+            hm_buf_append_text(out, "}\n{\"" HM_STORE_MERGE "\":");
+            hm_row_quote(key, out);
+        }
+        hm_buf_append_text(out, ",\"row\":");
+        after = hm_row_print_part(row, after, out);
+    } while (after.size);
+}
+
+/* Prints the changes of a row that `has` lacks, as lines for `hivemind store import`. */
 static void print_later(struct hm_store_replica *replica, const struct hm_store_row *row,
                         struct hm_bytes key, const struct hm_store_vector *has, struct hm_buf *out)
 {
@@ -33,8 +47,7 @@ static void print_later(struct hm_store_replica *replica, const struct hm_store_
             later.cells[0] = row->cells[0];
         }
         if (exists) {
-            hm_buf_append_text(out, ",\"row\":");
-            hm_row_print(is_put ? row : &later, out);
+            print_fields(is_put ? row : &later, key, out);
         }
         hm_buf_append_text(out, "}\n");
     }

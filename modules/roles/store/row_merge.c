@@ -149,16 +149,95 @@ uint64_t hm_row_sum(const struct hm_store_row *row, struct hm_bytes key)
     return sum;
 }
 
+/* Appends a field to the JSON object that begins at the offset `start`. */
+static void print_field(const struct hm_store_cell *cell, size_t start, struct hm_buf *out)
+{
+    hm_put_u8(out, out->size == start ? '{' : ',');
+    hm_buf_append(out, cell->name.data, cell->name.size);
+    hm_put_u8(out, ':');
+    hm_buf_append(out, cell->value.data, cell->value.size);
+}
+
+static void end_object(size_t start, struct hm_buf *out)
+{
+    hm_buf_append_text(out, out->size == start ? "{}" : "}");
+}
+
 void hm_row_print(const struct hm_store_row *row, struct hm_buf *out)
 {
     size_t start = out->size;
     HM_EACH(row->cells, row->cells_count, cell) {
         if (is_visible(head_of(row), cell)) {
-            hm_put_u8(out, out->size == start ? '{' : ',');
-            hm_buf_append(out, cell->name.data, cell->name.size);
-            hm_put_u8(out, ':');
-            hm_buf_append(out, cell->value.data, cell->value.size);
+            print_field(cell, start, out);
         }
     }
-    hm_buf_append_text(out, out->size == start ? "{}" : "}");
+    end_object(start, out);
+}
+
+/* What a set of fields counts against the limits of a row. */
+struct row_size {
+    size_t fields;
+    size_t bytes; /* as print_field appends them */
+};
+
+static struct row_size add_field(struct row_size size, const struct hm_store_cell *cell)
+{
+    return (struct row_size){size.fields + 1, size.bytes + cell->name.size + cell->value.size + 2};
+}
+
+static bool is_within_limits(struct row_size size, size_t factor)
+{
+    size_t bytes = size.bytes + 1; /* the closing brace */
+    return size.fields <= factor * HM_ROW_FIELDS_MAX && bytes <= factor * HM_ROW_BYTES_MAX;
+}
+
+bool hm_row_fits(const struct hm_store_row *row, uint32_t factor)
+{
+    struct row_size size = {};
+    HM_EACH(row->cells, row->cells_count, cell) {
+        if (cell != head_of(row)) {
+            size = add_field(size, cell);
+        }
+    }
+    return is_within_limits(size, factor);
+}
+
+/* Returns the field that holds the row's expiry time, or nullptr. */
+static const struct hm_store_cell *find_expiry(const struct hm_store_row *row)
+{
+    if (!hm_row_exists(row) || hm_row_ends_ms(row) == INT64_MAX) {
+        return nullptr;
+    }
+    return HM_FIND(row->cells, row->cells_count, cell, hm_text_is(cell->name, "\"until\""));
+}
+
+struct hm_bytes hm_row_print_part(const struct hm_store_row *row, struct hm_bytes after,
+                                  struct hm_buf *out)
+{
+    size_t start = out->size;
+    const struct hm_store_cell *expiry = find_expiry(row); /* until it is printed */
+    struct row_size size = {};
+    struct hm_bytes last_name = {};
+    struct hm_bytes next = {};
+    HM_EACH(row->cells, row->cells_count, cell) {
+        if (!is_visible(head_of(row), cell) || hm_bytes_compare(cell->name, after) <= 0) {
+            continue;
+        }
+        if (cell == expiry) {
+            expiry = nullptr;
+        }
+        struct row_size grown = add_field(size, cell);
+        if (size.fields && !is_within_limits(expiry ? add_field(grown, expiry) : grown, 1)) {
+            next = last_name;
+            break;
+        }
+        print_field(cell, start, out);
+        size = grown;
+        last_name = cell->name;
+    }
+    if (expiry && is_within_limits(add_field(size, expiry), 1)) {
+        print_field(expiry, start, out);
+    }
+    end_object(start, out);
+    return next;
 }

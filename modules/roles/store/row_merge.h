@@ -37,6 +37,14 @@ uint64_t hm_row_time(const struct hm_store_row *row);
 uint64_t hm_row_sum(const struct hm_store_row *row, struct hm_bytes key);
 /* Appends the fields as a JSON object. */
 void hm_row_print(const struct hm_store_row *row, struct hm_buf *out);
+/* Appends the next part of a row as a JSON object: as many fields after the encoded name `after` as
+ * one write may have. An empty `after` selects the first part. Each part repeats the row's expiry
+ * time, so that no part outlives the others. Returns the `after` of the next part, which points
+ * into `row`, or empty bytes after the last part. */
+[[nodiscard]] struct hm_bytes hm_row_print_part(const struct hm_store_row *row,
+                                                struct hm_bytes after, struct hm_buf *out);
+/* Returns true if the fields, including deleted fields, are within `factor` times the limits. */
+[[nodiscard]] bool hm_row_fits(const struct hm_store_row *row, uint32_t factor);
 /* Appends a text as a JSON string. */
 void hm_row_quote(struct hm_bytes text, struct hm_buf *out);
 

@@ -13,6 +13,9 @@
 #define ANSWER_ROWS_MAX (ANSWER_BYTES_MAX / 20)
 #define POLL_GAP_MS     3000 /* allowance for the gap between two polls, plus one expiry check */
 
+/* A row of this size is within all limits, because the shortest field is "a":1 and a comma. */
+static constexpr size_t SMALL_ROW_BYTES = (size_t)HM_ROW_FIELDS_MAX * 6;
+
 /* Appends a row, preceded by a comma if needed. The caller adds the closing brace. */
 static void add_row(struct hm_buf *out, struct hm_bytes key, struct hm_bytes row)
 {
@@ -28,6 +31,48 @@ static void end_answer(struct hm_buf *out, const struct hm_store_vector *has)
     hm_buf_append_text(out, ",\"version\":\"");
     hm_vector_print(has, out);
     hm_buf_append_text(out, "\"}");
+}
+
+/* Like add_row, for the part of a row that follows the field `after` (see HM_STORE_READ_IN_PARTS).
+ * Sets `next` to the `after` of the next part, if there is one. Returns false if the row does not
+ * exist. */
+static bool add_part(struct hm_store_file *file, struct hm_bytes key, struct hm_bytes after,
+                     int64_t now_ms, struct hm_buf *next, struct hm_buf *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    sqlite3_stmt *statement =
+        hm_store_sql(file, "SELECT cells FROM kept WHERE key = ? AND ends > ?", "ti", key, now_ms);
+    if (!hm_store_step(file, statement)) {
+        return false;
+    }
+    struct hm_store_row row = hm_store_read_row(file, statement, &arena);
+    sqlite3_reset(statement);
+    add_row(out, key, (struct hm_bytes){});
+    hm_buf_set(next, hm_row_print_part(&row, after, out));
+    return true;
+}
+
+static void add_part_cursor(struct hm_buf *out, const struct hm_buf *next)
+{
+    if (next->size) {
+        hm_buf_append_text(out, ",\"after_field\":");
+        hm_row_quote(hm_buf_view(next), out);
+    }
+}
+
+static enum hm_status answer_part(struct hm_store_file *file, const struct hm_store_vector *has,
+                                  const struct hm_store_read *read, int64_t now_ms,
+                                  struct hm_buf *out)
+{
+    HM_LOCAL(hm_buf, next);
+    bool exists = add_part(file, read->key, read->after, now_ms, &next, out);
+    enum hm_status status = hm_store_file_error(file);
+    if (status != HM_OK || !exists) {
+        return status == HM_OK ? HM_NOT_FOUND : status;
+    }
+    add_part_cursor(out, &next);
+    end_answer(out, has);
+    return HM_OK;
 }
 
 static enum hm_status answer_one(struct hm_store_file *file, const struct hm_store_vector *has,
@@ -109,23 +154,32 @@ static enum hm_status answer_list(struct hm_store_file *file, const struct hm_st
     }
     sqlite3_stmt *statement = select_rows(file, read, &end, &by, now_ms);
     bool more = false;
+    bool reads_parts = !read->last && read->max_count == HM_STORE_READ_IN_PARTS;
+    HM_LOCAL(hm_buf, next_part);
     hm_buf_append_text(out, "{\"rows\":[");
     size_t empty = out->size;
     while (!more && hm_store_step(file, statement)) {
         struct hm_bytes row = hm_store_column(statement, 1);
         more = out->size + row.size > ANSWER_BYTES_MAX && out->size > empty;
         if (more) {
-            sqlite3_reset(statement);
-        } else {
-            add_row(out, hm_store_column(statement, 0), row);
-            hm_buf_append_text(out, "}");
-            HM_APPEND(ends, count) = out->size;
+            break;
         }
+        struct hm_bytes key = hm_store_column(statement, 0);
+        if (!reads_parts || row.size <= SMALL_ROW_BYTES) {
+            add_row(out, key, row);
+        } else if (!add_part(file, key, (struct hm_bytes){}, now_ms, &next_part, out)) {
+            break; /* a read error, because the list's statement keeps the row visible */
+        }
+        hm_buf_append_text(out, "}");
+        HM_APPEND(ends, count) = out->size;
+        more = next_part.size > 0;
     }
+    sqlite3_reset(statement);
     if (read->last) {
         reverse_rows(out, empty, ends, count);
     }
     hm_buf_append_text(out, more ? "],\"more\":true" : "]");
+    add_part_cursor(out, &next_part);
     end_answer(out, has);
     return hm_store_file_error(file);
 }
@@ -205,6 +259,9 @@ enum hm_status hm_reader_answer(struct hm_store_file *file, const struct hm_stor
 {
     if (read->since.size) {
         return answer_changes(file, has, read, since, now_ms, out);
+    }
+    if (read->single && read->after.size) {
+        return answer_part(file, has, read, now_ms, out);
     }
     if (read->single) {
         return answer_one(file, has, read->key, now_ms, out);

@@ -29,7 +29,7 @@ def check_wrong_input(site, ann):
             ("post", {"title": "?!", "text": "x"}, 400, "contains a letter"), ("post", {"title": "x"}, 400, "needs a text"),
             ("post", {"title": "x", "text": "x", "slug": "../a"}, 400, "1 to 30 characters"),
             ("post", {"title": "x", "text": "x", "slug": "ann"}, 409, "ann is taken"),
-            ("post", {"title": "x", "text": "x" * 600000}, 413, "524288"),
+            ("post", {"title": "x", "text": "x" * 700000}, 413, "614400"),
             ("login", {"name": "Ann<", "password": "x"}, 400, "1 to 30 characters"),
             ("login", {"name": "ann", "password": "x"}, 403, "Wrong password"),
             ("follow", {"name": "ann"}, 400, "Log in to follow"), ("nothing", {}, 400, "Unknown form")):

@@ -130,7 +130,8 @@ def test_a_row_reaches_every_replica():
         assert "too big integer" in take('{"put": "c", "row": {"n": 12345678901234567890}}')
         assert "line 3 does not have the form" in take('{"put": "c", "row": {}}', "", '{"get": "c"}') and row(a, "c") == {}
         output = take('{"put": "past", "row": {"until": 17}}', '{"put": "c", "row": {"x": 1}}', '{"put": "d", "row": {"": 1}}')
-        assert "skipped line 1: row past" in output and "row d: a field name" in output and "before line 2" in output, output
+        assert "skipped line 1: row past" in output and "row d: a field name" in output and "line 3 was refused" in output, output
+        assert row(a, "c") == {"x": 1}
         assert "use a different field name" in run(a, "set", "blog", "shop", "from:=9", "until:=17", code=2)
         numbers = {"price": 19.99, "at": 1767204123.5, "sum": 1234567.89, "odd": 0.1 + 0.2, "large": 1e300, "whole": 2.0, "text": "19.989999999999998"}
         run(a, "set", "blog", "cup", *[f"{name}:={json.dumps(value)}" for name, value in numbers.items()])
@@ -311,7 +312,7 @@ def test_rows_are_read_and_written_over_http():
                 ("PUT", "/blgo/a", {}, 404, "did you mean blog?"), ("PUT", "/blog/a", b'{"a": 1,}', 400, "column"),
                 ("PUT", "/blog/a", b'{"a": ' + b"[" * 2000 + b"]" * 2000 + b"}", 400, "32 levels"),
                 ("POST", "/blog", b'[{"put": "a", "row": {"a": 1, "\\u0061": 2}}]', 400, "duplicate"),
-                ("PUT", "/blog/a", [], 400, "object"), ("PUT", "/blog/a", {"a": "x" * 600000}, 413, "524288"),
+                ("PUT", "/blog/a", [], 400, "object"), ("PUT", "/blog/a", {"a": "x" * 700000}, 413, "614400"),
                 ("POST", "/blog", [{"put": "b", "row": {}}, {"get": "b"}], 400, "change 2"),
                 ("POST", "/blog", [{"delete": "a", "field": "x"}], 400, "change 1"),
                 ("GET", "/blog/a?version=no", None, 400, "version"), ("GET", "/blog/b", None, 404, "row b does not exist")):
@@ -322,7 +323,7 @@ def test_rows_are_read_and_written_over_http():
         for changes in ([{"delete": "a"}, {"patch": "full", "row": {f"b{i}": i for i in range(1000)}}],
                         [{"delete": "a"}] + [{"patch": "a", "row": {f"x{i}": "x" * 250000}} for i in range(3)]):
             status, report = http_request(one, "POST", "/blog", changes)
-            assert status == 413 and "the limits are 1024 fields" in report["error"], report
+            assert status == 413 and "the limits are 1026 fields" in report["error"], report
             assert http_request(one, "GET", "/blog/a")[0] == 200 and len(http_request(one, "GET", "/blog/full")[1]["row"]) == 1000
         assert http_request(one, "PUT", "/blog/full", b'{"x":[1e5' + b",1e5" * 120000 + b"]}")[0] == 413, "numbers that become longer"
         assert http_request(one, "PUT", "/blog/b?acks=3", {"x": 1})[0] == 200

@@ -3,6 +3,8 @@
 #include "core/base/memory.h"
 #include "modules/roles/store/list_order.h"
 #include "modules/roles/store/replica.h"
+#include "modules/roles/store/resync_backup.h"
+#include "modules/roles/store/row_merge.h"
 #include "modules/roles/store/row_reader.h"
 #include "tests/unit/test.h"
 
@@ -674,6 +676,50 @@ TEST(test_an_oversized_row_is_copied_in_two_answers)
     assert_int_equal(answers, 2);
     expect_row(&pair, "\"begin\":0");
     hm_buf_fini(&json);
+    end_pair(&pair);
+}
+
+/* The file that a full resync saves must be importable, like an export. */
+TEST(test_an_oversized_row_is_saved_in_several_lines)
+{
+    struct pair pair;
+    HM_LOCAL(hm_buf, text);
+    begin_pair(&pair);
+    patch(&pair, 0, "{\"until\":1900000000}");
+    exchange(&pair);
+    for (size_t i = 0; i < 2; i++) {
+        hm_buf_clear(&text);
+        for (size_t field = 0; field < 1000; field++) {
+            hm_buf_printf(&text, "%c\"%zu-%03zu\":1", field ? ',' : '{', i, field);
+        }
+        hm_buf_append_text(&text, "}");
+        patch(&pair, i, hm_buf_text(&text));
+    }
+    exchange(&pair);
+
+    char directory[] = "/tmp/hm-test-XXXXXX";
+    hm_buf_clear(&text);
+    hm_buf_printf(&text, "%s/a", mkdtemp(directory));
+    struct hm_store_replica *replica = &pair.replicas[0];
+    char *path = replica->path;
+    replica->path = hm_buf_text(&text);
+    assert_int_equal(hm_store_quarantine(replica, (struct hm_store_vector){}), 0);
+    replica->path = path;
+    hm_buf_append_text(&text, "." HM_STORE_QUARANTINE);
+    FILE *file = fopen(hm_buf_text(&text), "re");
+    size_t field_count = 0;
+    for (size_t i = 0; i < 2; i++) {
+        json_auto_t *line = json_loadf(file, JSON_DISABLE_EOF_CHECK, nullptr);
+        const json_t *row = json_object_get(line, "row");
+        assert_non_null(json_object_get(line, i ? "merge" : "patch"));
+        assert_non_null(json_object_get(row, "until"));
+        assert_true(json_object_size(row) <= HM_ROW_FIELDS_MAX);
+        field_count += json_object_size(row) - 1;
+    }
+    assert_int_equal(field_count, 2000);
+    fclose(file);
+    unlink(hm_buf_text(&text));
+    rmdir(directory);
     end_pair(&pair);
 }
 
