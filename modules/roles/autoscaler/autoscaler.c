@@ -26,11 +26,11 @@
 #define POLL_MS       5000u /* load polling interval */
 /* How long the load must stay too high or too low before the pool is scaled. */
 #define TREND_MS 60000u
-/* Maximum time for an order to start or stop a host; then it has failed. */
-#define ORDER_MS      300000u
-#define EMPTY_POOL_MS 10000u /* minimum start timeout when no host is left */
-#define WAIT_MS       60000u /* backoff per consecutive failure */
-#define WAITS_MAX     15u
+/* Maximum time for an order to start or stop a host; then it has failed. Earlier starts do not
+ * shorten this time, because a retry may delete a machine that is still booting. */
+#define ORDER_MS  300000u
+#define WAIT_MS   60000u /* backoff per consecutive failure */
+#define WAITS_MAX 15u
 /* A live host that does not serve the service counts as lost after this time. */
 #define ABSENT_MS 180000u
 #define WRITE_MS  4000u /* timeout for a write, and for the reply to a request */
@@ -52,8 +52,7 @@ struct pool {
     struct hm_pool_order order;
     uint64_t index; /* log index of the last change of the pool's record; 0: there is no record */
     struct hm_arena arena;
-    hm_ms since;             /* when this node saw the last change of the order */
-    hm_ms start_duration_ms; /* duration of the last start, until its host served; 0: unknown */
+    hm_ms since; /* when this node saw the last change of the order */
     struct hm_module_runner *runner;
     bool has_run;      /* the order's command has run on this node */
     uint64_t failures; /* the runner's failure count before the order's command ran */
@@ -181,15 +180,6 @@ static bool lacks_hosts(const struct pool *pool)
     return pool->seen.live + pool->seen.absent < (unsigned)hm_conf_integer(pool->settings, "min");
 }
 
-/* Returns the timeout of an order. A start gets three times the duration of the last start,
- * since the machine may die before it joins, but at least a minute unless no host is left. */
-static hm_ms time_for_order(const struct pool *pool, bool is_stop)
-{
-    hm_ms min = pool->seen.live + pool->seen.absent ? WAIT_MS : EMPTY_POOL_MS;
-    bool is_known = pool->start_duration_ms && !is_stop;
-    return is_known ? hm_min(hm_max(3 * pool->start_duration_ms, min), ORDER_MS) : ORDER_MS;
-}
-
 /* Turns `next` from the last order into the next order, and returns true if the pool needs one.
  * A failed start is retried with the same number, because its machine may exist without having
  * joined. */
@@ -218,8 +208,7 @@ static bool is_needed(struct pool *pool, hm_ms now, struct hm_pool_order *next)
         next->number = hm_max(next->number, pool->seen.number) + 1;
     }
     next->open = true;
-    return now >= pool->since + hm_min(next->failures, WAITS_MAX) *
-                                    hm_min(time_for_order(pool, next->stop), WAIT_MS);
+    return now >= pool->since + hm_min(next->failures, WAITS_MAX) * WAIT_MS;
 }
 
 static void manage_pool(struct hm_module_ctx *ctx, struct pool *pool, hm_ms now)
@@ -233,17 +222,13 @@ static void manage_pool(struct hm_module_ctx *ctx, struct pool *pool, hm_ms now)
     bool is_done = next.stop ? hm_id_is_none(&pool->seen.target) : pool->seen.is_new;
     /* An order that has already timed out may still complete. */
     if (is_done && (next.open || next.failures)) {
-        if (next.open && !next.stop) {
-            pool->start_duration_ms = now - pool->since;
-        }
         next.open = false;
         next.failures = 0;
     } else if (!next.open) {
         if (!is_needed(pool, now, &next)) {
             return;
         }
-    } else if (now >= pool->since +
-                          hm_min((next.failures + 1) * time_for_order(pool, next.stop), ORDER_MS) ||
+    } else if (now >= pool->since + ORDER_MS ||
                (pool->has_run && hm_module_runner_failures(pool->runner) > pool->failures)) {
         next.open = false;
         next.failures++;

@@ -404,42 +404,24 @@ TEST(test_failed_orders_are_retried_with_backoff)
     fixture_fini(&ctx);
 }
 
-/* A machine that was started dies before it joins. */
-TEST(test_a_machine_that_never_joins_is_replaced)
+/* A start that seemed quick says nothing about the next start, whether or not a host is left. */
+TEST(test_every_machine_gets_five_minutes_to_join)
 {
-    struct hm_module_ctx ctx;
-    set_up(&ctx, 2);
-    run_for(&ctx, 10, "");
-    world.hosts[0].exists = false;
-    run_for(&ctx, 6, "start 1,");
-    world.hosts[2].exists = true; /* after 5 s */
-    run_for(&ctx, 2, "");
-    world.hosts[2].exists = false;
-    run_for(&ctx, 100, "start 2,");
-    run_for(&ctx, 30, "start 2,"); /* a one-minute timeout, then a one-minute backoff */
-    fixture_fini(&ctx);
-}
-
-/* A new machine dies before it joins, and no host is left. The first retry comes quickly, and
- * later retries back off, because the provider may be slow. */
-TEST(test_an_empty_pool_retries_quickly_and_then_backs_off)
-{
-    struct hm_module_ctx ctx;
-    set_up(&ctx, 2);
-    run_for(&ctx, 10, "");
-    world.hosts[0].exists = false;
-    run_for(&ctx, 6, "start 1,");
-    world.hosts[2].exists = true; /* after 5 s */
-    run_for(&ctx, 2, "");
-    world.hosts[1].exists = world.hosts[2].exists = false;
-    run_for(&ctx, 14, "start 2,");
-    run_for(&ctx, 20, "start 2,");
-    run_for(&ctx, 45, "");
-    run_for(&ctx, 20, "start 2,");
-    run_for(&ctx, 1200, "start 2,start 2,start 2,start 2,start 2,start 2,");
-    world.hosts[3].exists = true;
-    run_for(&ctx, 4, "start 3,");
-    fixture_fini(&ctx);
+    for (int hosts_left = 0; hosts_left <= 1; hosts_left++) {
+        struct hm_module_ctx ctx;
+        set_up(&ctx, 2);
+        run_for(&ctx, 10, "");
+        world.hosts[0].exists = false;
+        run_for(&ctx, 6, "start 1,");
+        world.hosts[2].exists = true; /* after 5 s */
+        run_for(&ctx, 2, "");
+        world.hosts[2].exists = false;
+        world.hosts[1].exists = hosts_left == 1;
+        run_for(&ctx, 2, "start 2,");
+        run_for(&ctx, 350, "");
+        run_for(&ctx, 20, "start 2,"); /* a five-minute timeout, then a one-minute backoff */
+        fixture_fini(&ctx);
+    }
 }
 
 TEST(test_a_pool_scales_with_the_load)
