@@ -41,6 +41,7 @@ node_sources = files(
   'control/restore.c',
   'control/root_key_transfer.c',
   'control/unadmitted_nodes.c',
+  'control/upgrade_hold.c',
   'disk_failures.c',
   'dispatch.c',
   'event_dispatch.c',

@@ -2,6 +2,7 @@
 
 #include "core/crypto/node_key.h"
 #include "core/log/format_file.h"
+#include "core/node/control/upgrade_hold.h"
 #include "core/node/log_management/named_logs.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/data_format.h"
@@ -447,6 +448,7 @@ enum hm_status hm_restore(const struct hm_restore_config *config, struct hm_back
                                         hm_restore_epoch(&check->file.head, config->known_epoch)};
     restoring.generation = restoring.epoch << 32 | chance;
     restoring.survivor = config->self;
+    hm_upgrade_hold_add_to_backup(check, &config->self, restoring.generation);
     hm_feature_hold_lower_level(check->state, &restoring.survivor);
     restoring.logs = hm_logs_new(&(struct hm_logs_config){
         .self = {config->self.id, config->self.addr}, .secret = config->seed, .durable = true});

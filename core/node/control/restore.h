@@ -88,10 +88,11 @@ struct hm_node_announcements hm_restore_list_drained(const struct hm_restore_con
 
 #define HM_RESTORE_DRAINS        "host-drained"
 #define HM_RESTORE_ANNOUNCEMENTS "host-announcements"
-/* Restores a verified backup, and frees the states in `check`. Writes the journal with all logs,
- * then the services that the node with this name had announced, and finally renames the identity
- * into place. An interrupted restore has no identity, and so is never mistaken for a complete
- * restore. Returns the first error from `write`. */
+/* Restores a verified backup, and frees the states in `check`. Sets the upgrade hold in a backup of
+ * a lower feature level. Writes the journal with all logs, then the services that the node with
+ * this name had announced, and finally renames the identity into place. An interrupted restore has
+ * no identity, and so is never mistaken for a complete restore. Returns the first error from
+ * `write`. */
 HM_MUST_USE enum hm_status hm_restore(const struct hm_restore_config *config,
                                       struct hm_backup_check *check, hm_restore_write *write,
                                       void *context);

@@ -82,7 +82,7 @@ def restore_cluster(cluster):
     for service, port in PORTS.items():
         cluster.start_application(service, node.address, port=port)
     restore = hivemind("control", "restore", BACKUP, "--other-key", "--yes", "-c", node.file)
-    assert restore.returncode == 0, restore
+    assert restore.returncode == 0 and "`hivemind upgrade finalize`" in restore.stdout, restore
     cluster.start_all()
     return node
 
@@ -111,8 +111,11 @@ def test_a_cluster_that_was_upgraded_from_1_3_keeps_its_sites_and_serials():
         serials = read_serials(cluster, node)
         assert serials == pytest.approx(SERIALS, abs=SERIAL_TOLERANCE)
 
+        assert "upgrade_hold" in node.facts()
+
         # The first change of a site deletes the records of release 1.3.
         run_ok(node, "revoke", "c1-nginx")  # otherwise the command waits for that node
+        run_ok(node, "upgrade finalize", "--yes")
         sites = cluster.dir / "sites.yaml"
         sites.write_text(f"sites: [{{name: new.{ZONE}, service: api, allow: any}}]")
         run_ok(node, "site apply", sites)

@@ -5,7 +5,7 @@ import pytest
 
 from cluster import HIVEMIND
 from fixture_answers import find_differences
-from fixture_cluster import FixtureCluster, run_backends
+from fixture_cluster import CONTROL, FixtureCluster, run_backends
 from fixture_files import ARCHIVE, FOLDER, SCENARIOS, await_answers, list_scenarios, load_answers, open_scenario
 from paths import NGINX_MODULE
 
@@ -25,7 +25,13 @@ def backends():
 def test_stored_data_gives_the_recorded_answers(release, scenario):
     with FixtureCluster(HIVEMIND, NGINX_MODULE) as cluster:
         open_scenario(cluster, FOLDER / release / ARCHIVE, SCENARIOS[scenario])
-        if differences := await_answers(cluster, load_answers(release, scenario)):
+        answers = load_answers(release, scenario)
+        differences = []
+        if scenario == "backup" and "upgrade_hold" in cluster.run_command(CONTROL, "status"):
+            # The restore of an earlier release's backup has added the log of the hold.
+            differences = await_answers(cluster, {query: answer for query, answer in answers.items() if not query.endswith(" log list")})
+            cluster.await_success(CONTROL, "upgrade", "finalize", "--yes")
+        if differences := differences or await_answers(cluster, answers):
             pytest.fail("\n".join([f"the data of release {release} is lost or changed:", *differences]), pytrace=False)
 
 

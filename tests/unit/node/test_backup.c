@@ -589,6 +589,29 @@ TEST(test_a_backup_of_2_0_is_restored_at_either_level)
     }
 }
 
+TEST(test_only_a_backup_of_a_lower_level_is_restored_with_the_hold)
+{
+    for (uint32_t level = HM_FEATURE_2_0; level <= HM_FEATURE_LEVEL; level++) {
+        struct source source;
+        struct hm_buf file = {};
+        struct disk disk = {};
+        struct running running;
+        make_source_of_level(&source, level, 0);
+        make_file(&source, &file);
+        assert_int_equal(restore(&disk, hm_buf_view(&file)), HM_OK);
+        start_as(&running, &disk, "c1", 1);
+        run_for(&running, 120'000); /* the host of the backup is removed meanwhile */
+        const struct hm_view *view = hm_node_view(running.node);
+        bool is_held = hm_records_of(&view->records, HM_SCOPE_LOGS, hm_bytes_of_text(HM_HOLD_LOG));
+        assert_int_equal(is_held, level < HM_FEATURE_LEVEL);
+        assert_int_equal(hm_node_feature(running.node), HM_FEATURE_LEVEL - (is_held ? 1 : 0));
+        end_restored(&running);
+        end_disk(&disk);
+        hm_buf_fini(&file);
+        end_source(&source);
+    }
+}
+
 /* A host in the backup restores the cluster, at its old address or at a new address. */
 TEST(test_a_host_can_restore_the_cluster)
 {

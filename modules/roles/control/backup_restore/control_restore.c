@@ -11,6 +11,7 @@
 #include "core/programs/hivemind/probes/connection_probe.h"
 #include "core/service/lost_check.h"
 #include "core/state/authorization/authorization.h"
+#include "core/state/membership/feature_hold.h"
 #include "modules/roles/control/backup_restore/backup_reader.h"
 #include "modules/roles/control/backup_restore/locked_directory.h"
 
@@ -294,6 +295,17 @@ static enum hm_status clear_directory(struct restore *restore)
     return status;
 }
 
+static void note_hold(const struct restore *restore, const struct hm_backup_check *check)
+{
+    if (hm_feature_hold_applies(check->state, restore->config.self.feature)) {
+        hm_buf_append_text(restore->notes,
+                           "  - The backup has the feature level of an earlier release, so the "
+                           "upgrade hold is set, and the features of this release are refused. If "
+                           "you need no rollback, run `hivemind upgrade finalize` before you apply "
+                           "your site files.\n");
+    }
+}
+
 static void note_lost_checks(const struct restore *restore, const struct hm_backup_check *check)
 {
     HM_LOCAL(hm_arena, arena);
@@ -376,6 +388,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
             "files: restrictions that you added after the backup are lost.\n"
             "  - If a control node was stolen or compromised, rotate both keys: see "
             "`hivemind help compromised-control-node`.\n");
+        note_hold(restore, check);
         note_lost_checks(restore, check);
         note_drains(restore, check);
         hm_backup_reader_describe_splits(check, restore->notes);
