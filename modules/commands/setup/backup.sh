@@ -5,8 +5,9 @@
 # HOST:DIRECTORY over ssh.
 # backup collect, backup copy: the two steps of `save`. hivemind-backup.service runs only the first step in its sandbox.
 # backup now: `save` for `hivemind backup`. Reads COPY_TO from the service's environment file, and reports success.
-# backup rows DIR: the last step of a restore from DIR. Recreates the datasets that have lost all their nodes, and
-# imports their rows. Backups start only after this step, because earlier backups would lack these rows.
+# backup rows DIR: the last step of a restore from DIR. Recreates the datasets that were dropped, or whose only
+# replica was lost with this machine's disk, and imports their rows. Backups start only after this step, because earlier
+# backups would lack these rows.
 set -eu
 umask 077
 here=/var/backups/hivemind
@@ -17,8 +18,6 @@ fail() {
     systemd-notify --status="$(echo "$1" | tr '\n' ' ')" 2>/dev/null || true
     exit 1
 }
-
-has_store() { hivemind role list | grep -q '^store '; }
 
 # Prints the space that the backup may still use.
 room() { df --output=avail "$here" | awk -v kept=$reserve 'END { print ($1 > kept ? $1 - kept : 0) "K" }'; }
@@ -105,7 +104,7 @@ save_rows() {
             lost="$lost $dataset"
         fi
     done
-    [ -z "$lost" ] || fail "cannot back up these datasets:$lost. Either no replica responds, a restore is incomplete (repeat \`hivemind init --restore ..\`), or $here has less than 1 GiB free"
+    [ -z "$lost" ] || fail "cannot back up these datasets:$lost. Either no replica responds, a restore is incomplete (repeat \`hivemind restore\`, and run the commands that it prints), or $here has less than 1 GiB free"
     find "$here/store" -name '*.gz' -mtime +7 -delete # dumps of dropped datasets
 }
 
@@ -167,34 +166,94 @@ copy() {
     fi
 }
 
+# Prints a word as the shell would read it.
+quote() {
+    case $1 in
+    *[!A-Za-z0-9@:._/-]*) printf "'%s'" "$(printf %s "$1" | sed "s/'/'\\\\''/g")" ;;
+    *) printf %s "$1" ;;
+    esac
+}
+
+# Prints the other machines that have a replica of $dataset.
+list_other_replicas() {
+    all=$(hivemind store status "$dataset" 2>/dev/null) || return
+    echo "$all" | awk -v own="$node" 'NR > 1 && NF > 2 && $2 != own { printf "%s%s", n++ ? ", " : "", $2 }'
+}
+
+# defer_dataset MACHINES COMMAND: leaves $dataset to its replicas. A stopped machine cannot be told from a lost one, and
+# has newer rows than the backup. The next copy may replace $dir, so this machine's backup takes over the rows.
+defer_dataset() {
+    kept=$here/store/$dataset
+    [ -e "$kept.gz" ] || { cp -p "$file" "$kept.new" && mv "$kept.new" "$kept.gz"; } ||
+        fail "cannot copy the rows of dataset $dataset to $here. Check the free space of that disk, and repeat this command."
+    echo "  dataset $dataset returns with its replicas on $1. If these machines are permanently lost, run:"
+    printf '    %s && %s\n' "$2" "$again"
+}
+
+# Creates $dataset if it needs the rows of the backup. Returns 1 if it does not.
+prepare_dataset() {
+    tries=0
+    until why=$(hivemind store create "$dataset" 2>&1 >/dev/null); do
+        roles=$(hivemind role list) || fail "cannot restore dataset $dataset: \`hivemind role list\` failed. Repeat this command."
+        if ! echo "$roles" | grep -q '^store '; then
+            defer_dataset "the machines that had the store role" "hivemind role add store"
+            return 1
+        fi
+        tries=$((tries + 1))
+        offline=
+        case $why in
+        *"replicas are offline"*) offline=yes ;;
+        *)
+            if rows=$(hivemind store list "$dataset" --last 1 --format json 2>/dev/null); then
+                [ "$rows" = '[]' ] # an interrupted restore has created the dataset; otherwise it is still available
+                return
+            fi
+            ;;
+        esac
+        # The restored node has a new ID, and needs a moment to reclaim a replica that is still on its disk.
+        for replica in "/var/lib/hivemind/$node/store/$dataset"-????????????????.db; do
+            if [ -e "$replica" ] && [ $tries -lt 10 ]; then offline=; fi
+        done
+        if others=$(list_other_replicas); then
+            if [ -z "$others" ] && [ -n "$offline" ]; then
+                hivemind store drop "$dataset" --yes >/dev/null 2>&1 || true
+            elif [ -n "$others" ] && { [ -n "$offline" ] || [ "$(date +%s)" -ge "$detected_at" ]; }; then
+                defer_dataset "$others" "hivemind store drop $dataset --yes"
+                return 1
+            fi
+        fi
+        [ $tries -lt 60 ] || fail "cannot restore dataset $dataset: $why"
+        sleep 1
+    done
+}
+
 # The command can be repeated after an interruption: a started dataset is recorded in a file, or has no rows yet.
+restore_dataset() {
+    begun=$here/rows-of-$dataset
+    [ -e "$begun" ] || prepare_dataset || return 0
+    touch "$begun" || fail "cannot restore dataset $dataset: cannot create a file in $here"
+    { gzip -dc "$file" | hivemind store import "$dataset" >/dev/null && gzip -t "$file"; } ||
+        fail "dataset $dataset was only partly restored. Repeat this command, or to keep the dataset as it is, delete $begun first."
+    rm "$begun"
+    echo "  restored dataset $dataset from the backup of $(date -r "$file" '+%F %R')" || true
+}
+
 restore_rows() {
-    dir=$1
+    dir=$(realpath -s "$1")
     [ -d "$dir" ] || dir=$(dirname "$dir")
+    again="$(quote "$(realpath "$0")") rows $(quote "$dir")"
+    node=$(hivemind control status --local --format json 2>/dev/null | sed -n 's/.*"reported_by": "\([A-Za-z0-9-]*\).*/\1/p')
+    detected_at=$(($(date +%s) + 60)) # enough time for the cluster to detect the lost nodes
+    failed=
     for file in "$dir"/store/*.gz; do
         [ -e "$file" ] || break
         dataset=$(basename "$file" .gz)
-        begun=$here/rows-of-$dataset
-        seconds=60 # enough time for the cluster to detect the lost nodes
-        until [ -e "$begun" ] || why=$(hivemind store create "$dataset" 2>&1 >/dev/null); do
-            has_store || fail "cannot restore datasets: no machine has the store role. Run \`hivemind role add store\`, then repeat this command."
-            rows=$(hivemind store list "$dataset" --last 1 --format json 2>/dev/null) || rows=unknown
-            case $rows in
-            '[]') break ;;
-            unknown) ;;
-            *) continue 2 ;; # the dataset is still available
-            esac
-            case $why in *"replicas are offline"*) hivemind store drop "$dataset" --yes >/dev/null 2>&1 || true ;; esac
-            seconds=$((seconds - 1))
-            [ $seconds -gt 0 ] || fail "cannot restore dataset $dataset: $why"
-            sleep 1
-        done
-        touch "$begun"
-        gzip -dc "$file" | hivemind store import "$dataset" >/dev/null || fail "dataset $dataset was only partly restored. Repeat this command."
-        rm "$begun"
-        echo "  restored dataset $dataset from the backup of $(date -r "$file" '+%F %R');" \
-            "the dataset is no longer lost, so do not drop it" || true # continue with the other datasets
+        (restore_dataset) || failed="$failed $dataset"
     done
+    for dataset in $(hivemind store status 2>/dev/null | awk 'NR > 1 && $1 ~ /^[A-Za-z0-9-]+$/ { up[$1] += $3 != "gone" } END { for (name in up) if (!up[name]) print name }'); do
+        [ -e "$dir/store/$dataset.gz" ] || echo "  dataset $dataset has no running replica, and its rows are not in $dir"
+    done
+    [ -z "$failed" ] || fail "cannot restore these datasets:$failed. The other datasets are not affected."
 }
 
 # Several nodes may run on this machine. Use the node that has the control plane's log.

@@ -252,6 +252,9 @@ static void report_restore(const char *socket)
     const json_t *problem;
     json_auto_t *problems = hm_query_cluster_problems(&client.control, ANSWER_MS, false);
     json_array_foreach(problems, i, problem) {
+        if (strcmp(hm_json_text_at(problem, "kind"), "dataset_down") == 0) {
+            continue; /* restore_rows restores such a dataset, or gives different advice */
+        }
         const char *command = hm_json_text_at(problem, "command");
         const char *node = hm_json_text_at(problem, "node");
         printf("  problem:         %s: %s\n", hm_json_text_at(problem, "title"),

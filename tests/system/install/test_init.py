@@ -422,10 +422,11 @@ def test_a_lost_cluster_is_restored_on_a_new_machine():
         done = three.run("hivemind init --restore /root/hivemind-one", check=False)
         assert "wrote /etc/hivemind/conf.d/roles.yaml\n" in done.stdout and "host, vip, control and names are running" in done.stdout, done
         assert "roles: [vip, control, names]\n" in three.read("/etc/hivemind/conf.d/roles.yaml")
-        assert "no machine has the store role" in done.stderr, done
+        assert done.returncode == 0 and "hivemind role add store && " in done.stdout, done
         timers = [host.run("systemctl is-enabled hivemind-backup.timer", check=False).stdout for host in (one, three)]
-        assert "daily backups are disabled" in three.run("hivemind doctor", check=False).stdout
-        assert timers == ["enabled\n", "disabled\n"], "a backup without its rows would take the place of the one with them"
+        assert timers == ["enabled\n", "enabled\n"]
+        # Otherwise a backup without the rows would replace the backup with the rows.
+        three.run("hivemind backup; cmp /var/backups/hivemind/store/blog.gz /root/hivemind-one/store/blog.gz")
 
 
 @pytest.mark.full

@@ -591,11 +591,11 @@ def test_the_daily_backup_handles_foreign_clusters_and_disk_faults():
             (here / "bin" / name).write_text(text)
             (here / "bin" / name).chmod(0o755)
 
-        def save(directory, id, words="save", **more):
+        def save(directory, id, words="save", stream="stderr", **more):
             env = {"PATH": f"{here}/bin:{os.environ['PATH']}", "COPY_TO": directory, "CLUSTER": id, **more}
             script = f"mount --bind {here}/var /var; mount --bind {here}/srv /srv; exec sh {ROOT}/modules/commands/setup/backup.sh {words}"
-            return subprocess.run(["unshare", "--mount", "sh", "-ec", script], env=env, text=True, capture_output=True,
-                                  check=False).stderr
+            return getattr(subprocess.run(["unshare", "--mount", "sh", "-ec", script], env=env, text=True, capture_output=True,
+                                          check=False), stream)
 
         def files(path):
             return sorted(one.name for one in (here / path).iterdir())
@@ -608,7 +608,7 @@ def test_the_daily_backup_handles_foreign_clusters_and_disk_faults():
         save(far, "a1")
         assert (here / "nas/hivemind-n1-a1/id").stat().st_uid == 0, "NFS does not let root give files an owner"
         assert (here / "nas/hivemind-n1-a1/control.backup").stat().st_nlink == 1, "exFAT and many shares have no hard links"
-        assert "`hivemind role add store`" in save(far, "a1", "rows /var/backups/hivemind", GONE=f"{here}/gone"), \
+        assert "hivemind role add store && " in save(far, "a1", "rows /var/backups/hivemind", "stdout", GONE=f"{here}/gone"), \
             "the only machine with the role is a member of the restored cluster for some seconds"
         save(far, "a1", ROWS="row " + os.urandom(100).hex())
         os.utime(here / "var/backups/hivemind/store/blog.gz", (0, 0))  # its machine was away for weeks
@@ -712,7 +712,7 @@ def test_a_restore_handles_replicas_and_datasets_newer_than_the_backup():
             set_key(api, "other")
         found = api.get(f"/v1/kv/mode?index={index}&wait=5m")
         assert found[0]["ModifyIndex"] < index, found
-        # As `init --restore` does it.
+        # As the operator does for a lost dataset.
         until("nobody has the dataset", lambda: "replicas are offline" in node.cli("store create", "blog").stderr)
         run_ok(node, "store drop", "blog", "--yes")
         run_ok(node, "store create", "blog")

@@ -1,0 +1,72 @@
+"""`backup rows`, the last step of `hivemind restore`, with real nodes."""
+
+import gzip
+import shutil
+import subprocess
+
+import pytest
+
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
+from paths import ROOT
+from secure import run_ok
+
+SCRIPT = ROOT / "modules/commands/setup/backup.sh"
+
+
+def run_as_on_machine(cluster, node, command):
+    """Runs a shell command with a private /var, and with the node's socket in /run/hivemind."""
+    script = (f"mount --bind {cluster.dir}/var /var; mount -t tmpfs none /run; mkdir /run/hivemind; "
+              f"ln -s {node.socket} /run/hivemind; {command}")
+    environment = {**ENVIRONMENT, "PATH": f"{cluster.dir}/bin:{HIVEMIND.parent}:{ENVIRONMENT['PATH']}"}
+    return subprocess.run(["unshare", "--mount", "sh", "-ec", script], env=environment, text=True, capture_output=True, check=False)
+
+
+def read_state(node, dataset):
+    return node.cli("store get", dataset, "order", "state").stdout.strip()
+
+
+@pytest.mark.needs("mounts")
+def test_a_restore_recreates_only_the_datasets_of_the_restoring_machine():
+    with Cluster() as cluster:
+        dumps = cluster.dir / "operator's copy/store"
+        for directory in dumps, cluster.dir / "var", cluster.dir / "bin":
+            directory.mkdir(parents=True)
+        (cluster.dir / "bin/systemctl").symlink_to("/bin/true")
+        ports = free_ports(2)
+        restoring = cluster.add("c1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
+        until("c1 is healthy", restoring.is_healthy)
+        for dataset in "faulty", "local", "lost", "stopped", "unsaved":
+            until(f"{dataset} is created", lambda: restoring.cli("store create", dataset, "--replicas", "1").returncode == 0)
+            until(f"{dataset} has a row", lambda: restoring.cli("store set", dataset, "order", "state=open").returncode == 0)
+            rows = ('{"put": "bad", "row": {"": 1}}\n' if dataset == "faulty" else "") + run_ok(restoring, "store export", dataset)
+            if dataset != "unsaved":
+                (dumps / f"{dataset}.gz").write_bytes(gzip.compress(rows.encode()))
+        other = cluster.add("c2", ports[1], "control, store", f"join: [127.0.0.1:{ports[0]}]\n").start()
+        for dataset in "lost", "stopped":
+            until("c2 gets a replica", lambda: restoring.cli("store add", dataset, "c2").returncode == 0)
+        for dataset in "lost", "stopped":
+            until("c2 has the row", lambda: other.facts().get(f"store.{dataset}") == "ready")
+        backup = dumps.parent / "control.backup"
+        run_ok(restoring, "control backup", backup)
+        until("the row has changed", lambda: "2 of 2" in other.cli("store set", "stopped", "order", "state=paid").stdout)
+
+        other.kill()
+        restoring.kill()
+        shutil.rmtree(restoring.data / "store")
+        assert hivemind("control", "rejoin", "--yes", "--force", "-c", other.file).returncode == 0
+        assert hivemind("control", "restore", backup, "--replace", "--yes", "-c", restoring.file).returncode == 0
+        until("c1 is restored", restoring.start().is_healthy)
+        done = run_as_on_machine(cluster, restoring, f'{SCRIPT} rows "{dumps.parent}"')
+        assert done.returncode == 1 and "line 1 was refused" in done.stderr and "these datasets: faulty." in done.stderr, done
+        assert read_state(restoring, "faulty") == read_state(restoring, "local") == "open"
+        assert "dataset stopped returns with its replicas on c2." in done.stdout, done
+        assert "dataset unsaved has no running replica" in done.stdout, done
+        assert (cluster.dir / "var/backups/hivemind/store/stopped.gz").exists(), "the next backup would lack the rows"
+
+        (cluster.dir / "var/backups/hivemind/rows-of-faulty").unlink()
+        command, = (line for line in done.stdout.splitlines() if "store drop lost" in line)
+        done = run_as_on_machine(cluster, restoring, command)
+        assert done.returncode == 0 and read_state(restoring, "lost") == "open", done
+
+        other.start()
+        until("the stopped replica returns with its newer row", lambda: read_state(restoring, "stopped") == "paid", 30)
