@@ -11,7 +11,7 @@ from cluster import BUILD
 from paths import ROOT
 
 # The compiler options for a directory that install_headers has filled.
-FLAGS = ["-std=gnu11", "-D_GNU_SOURCE", "-Werror=implicit-function-declaration", "-Iinclude", "-I."]
+FLAGS = ["-std=gnu23", "-D_GNU_SOURCE", "-Werror=implicit-function-declaration", "-Iinclude", "-I."]
 
 
 def read_introspection(subject):
