@@ -3,6 +3,7 @@
 #include "core/base/hash.h"
 #include "core/conf/networks.h"
 #include "core/conf/parser.h"
+#include "core/conf/value.h"
 #include "core/programs/hivemind/output/json.h"
 #include "core/service/site_access.h"
 #include "modules/sites/files/option_keys.h"
@@ -93,6 +94,14 @@ static struct hm_bytes read_allow(struct hm_arena *arena, const struct hm_conf_n
         return hm_bytes_of_text(HM_ALLOW_ANY);
     }
     for (const struct hm_conf_node *item = first; item; item = item->next) {
+        struct hm_addr network;
+        int64_t bits;
+        if (hm_conf_read_prefix(item->text, &network, &bits) && bits == 0) {
+            hm_conf_error(errors, &item->origin,
+                          "allow: %s admits every IPv%u client; write `allow: any`",
+                          HM_QUOTED(item->text), network.family);
+            continue;
+        }
         if (hm_networks_find(hm_bytes_of_text(item->text), NULL) == HM_MATCH_INVALID_LIST) {
             hm_conf_error(errors, &item->origin,
                           "allow: %s is not a network: use private, an address, or a CIDR prefix "

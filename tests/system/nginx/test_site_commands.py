@@ -60,6 +60,8 @@ def call_api(sites, token, method, path, body=None):
     ("service: admin, allow: [private]", "allow: any", r":10:\d+: .*also state its `service`"),
     ("service: admin,", "service: api, strip: true,", r":10:\d+: /api and /admin both have `strip`"),
     ("203.0.113.7", "203.0.113.7/24", r":14:22: allow: '203.0.113.7/24' is not a network"),
+    ("203.0.113.7", "0.0.0.0/0", r":14:22: allow: '0.0.0.0/0' admits every IPv4 client; write `allow: any`"),
+    ("203.0.113.7", "'::/0'", r":14:22: allow: '::/0' admits every IPv6 client; write `allow: any`"),
     ("203.0.113.7", "any", r":14:22: allow: 'any' is not a network"),
     ("prefix: /admin", "prefix: /api", r":10:\d+: prefix: another route"),
     (f"name: {WIKI}", f"name: {WWW.upper()}", r":12:\d+: .* already declared in .*sites.yaml:7"),
