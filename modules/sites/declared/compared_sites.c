@@ -283,6 +283,7 @@ struct grouping {
     struct hm_compared_service *service;
     struct hm_arena *arena;
     struct hm_buf key;
+    struct hm_split split;
 };
 
 static struct hm_instance_group *find_group(struct grouping *grouping,
@@ -339,10 +340,15 @@ static void add_tally(struct hm_instance_tally *sum, struct hm_instance_tally ta
     sum->readiness = hm_max(sum->readiness, tally.readiness);
 }
 
-static void add_instance(void *grouping, const struct hm_service *instance)
+static void add_instance(void *context, const struct hm_service *instance)
 {
-    add_tally(&find_group(grouping, instance)->tally,
-              (struct hm_instance_tally){1, rate_instance(instance)});
+    struct grouping *grouping = context;
+    enum hm_readiness readiness = rate_instance(instance);
+    if (hm_split_excludes(&grouping->split, instance->tags, instance->tags_count)) {
+        grouping->service->has_unlisted |= readiness != HM_READINESS_STOPPED;
+        readiness = HM_READINESS_STOPPED;
+    }
+    add_tally(&find_group(grouping, instance)->tally, (struct hm_instance_tally){1, readiness});
 }
 
 bool hm_instance_group_serves(const struct hm_instance_group *group,
@@ -395,6 +401,12 @@ static void count_instances(struct hm_compared_sites *sites, struct hm_compared_
                             const struct hm_instance_source *instances)
 {
     struct grouping grouping = {service, &sites->effects->arena};
+    const struct hm_name key = hm_name_lower(&service->name);
+    const struct hm_record *split =
+        hm_records_of(sites->records[HM_BEFORE], HM_SCOPE_SPLITS, hm_name_bytes(&key));
+    if (split) {
+        (void)hm_split_read(split->value, &grouping.split, NULL);
+    }
     instances->visit(instances->source, &service->name, add_instance, &grouping);
     if (service->groups.count == 0) {
         (void)find_group(&grouping, &(struct hm_service){0});

@@ -55,6 +55,7 @@ struct hm_compared_service {
     bool is_declared[HM_SIDES];
     struct hm_compared_name **subjects; /* those that use the service in either state */
     size_t subject_count;
+    bool has_unlisted; /* the split excludes an instance that is not stopped otherwise */
     /* The names that can use the service in either state, possibly repeated. One name stands for
      * consecutive names with the same rules, which the instances without --vhost treat alike. */
     struct hm_bytes *names;

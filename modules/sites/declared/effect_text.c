@@ -45,6 +45,10 @@ static void put_vacancy(const struct hm_site_effect *effect, struct hm_buf *out)
     case HM_SITE_VACANCY_STOPPED:
         hm_buf_printf(out, "the instances of %s are drained or stopped", service->text);
         break;
+    case HM_SITE_VACANCY_UNLISTED:
+        hm_buf_printf(out, "the split of %s lists no running instance that serves it",
+                      service->text);
+        break;
     case HM_SITE_VACANCY_STARTING:
         hm_buf_printf(out, "no instance of %s has passed its health check yet", service->text);
         break;
@@ -76,6 +80,11 @@ static void put_vacancy_cure(const struct hm_site_effect *effect, struct hm_buf 
     case HM_SITE_VACANCY_STOPPED:
         hm_buf_printf(out, "Undrain or start an instance; `hivemind services %s` lists them",
                       service->text);
+        break;
+    case HM_SITE_VACANCY_UNLISTED:
+        hm_buf_printf(
+            out, "Change the split with `hivemind split %s`, or undrain or start a listed instance",
+            service->text);
         break;
     case HM_SITE_VACANCY_STARTING:
     case HM_SITE_VACANCY_DOUBTFUL:
@@ -112,7 +121,8 @@ static void describe_outage(const struct hm_site_effect *effect, struct hm_buf *
     hm_buf_printf(out, "%.*s%.*s ", HM_TEXT(effect->name), HM_TEXT(effect->path));
     if (!hm_bytes_equal(served, effect->name)) {
         hm_buf_printf(out, "redirects to %.*s, which returns status 502: ", HM_TEXT(served));
-    } else if (effect->vacancy == HM_SITE_VACANCY_STOPPED) {
+    } else if (effect->vacancy == HM_SITE_VACANCY_STOPPED ||
+               effect->vacancy == HM_SITE_VACANCY_UNLISTED) {
         hm_buf_append_text(out, "begins to return status 502: ");
     } else {
         hm_buf_append_text(out, "loses its last instance: ");

@@ -100,7 +100,10 @@ static void report_vacancy(struct hm_compared_sites *sites, enum hm_site_effect_
     } else if (readiness == HM_READINESS_STARTING) {
         effect->vacancy = HM_SITE_VACANCY_STARTING;
     } else if (readiness == HM_READINESS_STOPPED) {
-        effect->vacancy = HM_SITE_VACANCY_STOPPED;
+        const struct hm_compared_service *service =
+            hm_text_map_find(&sites->services, hm_name_bytes(effect->vacant_service));
+        effect->vacancy =
+            service && service->has_unlisted ? HM_SITE_VACANCY_UNLISTED : HM_SITE_VACANCY_STOPPED;
     } else {
         explain_absence(sites, effect);
     }

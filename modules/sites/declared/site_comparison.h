@@ -39,14 +39,15 @@ enum hm_site_vacancy {
     HM_SITE_VACANCY_UNDECLARED,  /* rule 2, or the rule tags of release 1.3 */
     HM_SITE_VACANCY_INTERNAL,    /* rule 6 */
     HM_SITE_VACANCY_STOPPED,     /* HM_READINESS_STOPPED */
+    HM_SITE_VACANCY_UNLISTED,    /* likewise, and the split excludes an instance that runs */
     HM_SITE_VACANCY_STARTING,    /* HM_READINESS_STARTING */
     HM_SITE_VACANCY_DOUBTFUL,    /* HM_READINESS_DOUBTFUL */
 };
 
-/* The state of the best among some instances, worst first. Splits are ignored. */
+/* The state of the best among some instances, worst first. */
 enum hm_readiness {
     HM_READINESS_ABSENT,   /* there is no instance */
-    HM_READINESS_STOPPED,  /* the instance is drained, or its port has closed */
+    HM_READINESS_STOPPED,  /* the instance is drained or unlisted, or its port has closed */
     HM_READINESS_STARTING, /* its health check has not passed yet */
     HM_READINESS_DOUBTFUL, /* it takes clients, but its check fails, or its port was never open */
     HM_READINESS_SERVING,

@@ -1,4 +1,5 @@
 /* Tests the comparison with which the site commands refuse a change, or warn of its effects. */
+#include "core/service/traffic_split.h"
 #include "modules/sites/tests/site_comparison_world.h"
 
 /* ---- instances ---- */
@@ -15,6 +16,20 @@ TEST(a_switch_to_a_drained_or_stopped_service_is_an_outage, set_up, tear_down)
     assert_message("the instances of drained are drained or stopped. Undrain or start");
     ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /api, service: shop}]"), "");
     ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /api, service: stopped}]"), "outage shop/api");
+}
+
+TEST(an_instance_that_the_split_excludes_counts_as_stopped, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("green", "", "v2");
+    assert_int_equal(write_record(&cluster.world, HM_SCOPE_SPLITS, "green", "v1=100\n"), HM_OK);
+    ASSERT_CHANGE(SHOP_WITH(""), "");
+    ASSERT_CHANGE(SHOP_OF("green", ""), "outage shop/");
+    assert_message("Change the split with `hivemind split green`");
+    ASSERT_CHANGE(SHOP_OF("green", "timeout: 5s"), "");
+    ASSERT_CHANGE(SHOP_WITH(""), "");
+    add_instance("green", "", "v1");
+    ASSERT_CHANGE(SHOP_OF("green", ""), "");
 }
 
 TEST(one_instance_that_takes_clients_is_enough, set_up, tear_down)
