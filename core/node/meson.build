@@ -1,5 +1,6 @@
 node_sources = files(
   'catalog/catalog.c',
+  'catalog/failed_instances.c',
   'catalog/host_table.c',
   'catalog/instances.c',
   'catalog/lost_sites.c',

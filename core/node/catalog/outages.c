@@ -1,5 +1,6 @@
 #include "core/node/catalog/outages.h"
 
+#include "core/node/catalog/failed_instances.h"
 #include "core/node/catalog/service_index.h"
 #include "core/state/outages/standby_records.h"
 #include "core/state/sites/declared_sites.h"
@@ -16,7 +17,8 @@ static enum hm_cause explain_drained(struct hm_instance_removal last)
 }
 
 static void add_site(const struct hm_catalog *catalog, const struct hm_indexed_service *offer,
-                     struct hm_bytes vhost, bool is_lost, struct hm_outages *out)
+                     struct hm_bytes vhost, bool is_lost, struct hm_failed_instances *failed,
+                     struct hm_outages *out)
 {
     enum hm_cause cause =
         hm_service_availability_of(hm_catalog_availability(catalog, offer), vhost).cause;
@@ -25,7 +27,10 @@ static void add_site(const struct hm_catalog *catalog, const struct hm_indexed_s
         !hm_catalog_is_granted(catalog, vhost, &offer->name)) {
         return;
     }
-    if (cause == HM_CAUSE_NO_INSTANCE && is_lost) {
+    bool is_unlisted = cause == HM_CAUSE_SITE_UNLISTED;
+    if ((is_lost && (cause == HM_CAUSE_NO_INSTANCE || is_unlisted)) ||
+        (is_unlisted && hm_failed_instances_have_listed(failed, hm_catalog_records(catalog),
+                                                        &offer->name, vhost))) {
         cause = HM_CAUSE_HOST_FAILED;
     } else if (cause == HM_CAUSE_DRAINED) {
         cause = explain_drained(
@@ -71,7 +76,7 @@ static void add_route(const struct hm_catalog *catalog, const struct hm_indexed_
 }
 
 static void add_service(const struct hm_catalog *catalog, const struct hm_indexed_service *offer,
-                        struct hm_outages *out)
+                        struct hm_failed_instances *failed, struct hm_outages *out)
 {
     const struct hm_service_availability *service = hm_catalog_availability(catalog, offer);
     enum hm_cause cause = hm_instance_set_evaluate(&service->all).cause;
@@ -93,7 +98,7 @@ static void add_service(const struct hm_catalog *catalog, const struct hm_indexe
     }
     HM_EACH(service->sites, service->site_count, site) {
         if (site->role == HM_SITE_ROLE_SITE && hm_site_instances_hold_name(site)) {
-            add_site(catalog, offer, site->vhost, false, out);
+            add_site(catalog, offer, site->vhost, false, failed, out);
         } else if (site->role == HM_SITE_ROLE_ROUTE) {
             add_route(catalog, offer, site->vhost, out);
         }
@@ -102,7 +107,7 @@ static void add_service(const struct hm_catalog *catalog, const struct hm_indexe
     HM_EACH(lost.items, lost.count, site) {
         if (!site->is_forgotten &&
             !hm_site_instances_hold_name(hm_service_availability_find(service, site->vhost))) {
-            add_site(catalog, offer, site->vhost, true, out);
+            add_site(catalog, offer, site->vhost, true, failed, out);
         }
     }
 }
@@ -110,8 +115,9 @@ static void add_service(const struct hm_catalog *catalog, const struct hm_indexe
 void hm_outages_collect(const struct hm_catalog *catalog, struct hm_outages *out)
 {
     const struct hm_service_index *offers = hm_catalog_offers(catalog);
+    HM_LOCAL(hm_failed_instances, failed);
     HM_EACH(offers->items, offers->count, offer) {
-        add_service(catalog, offer, out);
+        add_service(catalog, offer, &failed, out);
     }
     struct hm_name lost;
     for (size_t cursor = 0; hm_catalog_next_lost_service(catalog, &cursor, &lost);) {
