@@ -54,7 +54,8 @@ bool hm_request_changes(const struct hm_request *request)
     case HM_MSG_restricted_token_change:
         return true;
     case HM_MSG_change_instance:
-        return request->message->change_instance.what < HM_REPORT_PASSING;
+        return request->message->change_instance.what != HM_REPORT_PASSING &&
+               request->message->change_instance.what != HM_REPORT_FAILING;
     default:
         return false;
     }

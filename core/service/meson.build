@@ -7,6 +7,7 @@ service_sources = files(
   'host_config.c',
   'instance_key.c',
   'instance_pager.c',
+  'instance_selector.c',
   'lost_check.c',
   'managed_check.c',
   'name_list.c',

@@ -57,7 +57,8 @@ enum hm_instance_change {
     HM_WITHDRAW,
     HM_SET_TAGS,
     HM_REPORT_PASSING,
-    HM_REPORT_FAILING
+    HM_REPORT_FAILING,
+    HM_UNDRAIN_ALL, /* only without a service: also ends the drains by name */
 };
 /* role_call.source */
 enum hm_request_source { HM_SOURCE_CLIENT, HM_SOURCE_MODULE, HM_SOURCE_PEER };

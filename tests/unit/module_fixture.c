@@ -157,6 +157,9 @@ void hm_module_reply_message(struct hm_module_ctx *ctx, uint64_t token, struct h
 
 static struct hm_buf *file_of(struct hm_module_ctx *ctx, const char *file)
 {
+    if (strcmp(file, "drained-by-name") == 0) {
+        return &ctx->named_drains;
+    }
     return strcmp(file, "passed") == 0      ? &ctx->passed
            : strcmp(file, "temporary") == 0 ? &ctx->temporary
            : strcmp(file, "drained") == 0   ? &ctx->drained
@@ -362,6 +365,7 @@ void fixture_fini(struct hm_module_ctx *ctx)
     hm_buf_fini(&ctx->temporary);
     hm_buf_fini(&ctx->ports);
     hm_buf_fini(&ctx->drained);
+    hm_buf_fini(&ctx->named_drains);
     hm_conf_free(ctx->conf);
     hm_arena_fini(&ctx->arena);
     hm_free(ctx->state);

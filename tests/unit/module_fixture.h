@@ -45,7 +45,8 @@ struct hm_module_ctx {
     struct hm_buf ports;     /* content of the file with this name */
     uint64_t boot;
     uint64_t boot_before;
-    struct hm_buf drained; /* content of the file with this name */
+    struct hm_buf drained;      /* content of the file with this name */
+    struct hm_buf named_drains; /* content of the file drained-by-name */
     uint64_t joined;
     bool has_io;
     struct hm_module_io io;

@@ -91,6 +91,27 @@ static enum hm_status check_address(const struct hm_host *host, const struct hm_
     return HM_BAD_ARGUMENT;
 }
 
+static bool is_successor(const struct hm_service *added, const struct hm_service *old)
+{
+    return hm_name_equal_nocase(&added->name, &old->name) ||
+           HM_FIND(added->vhosts, added->vhosts_count, vhost,
+                   hm_host_service_has_vhost(old, vhost->name));
+}
+
+/* A new instance ends the crashes of its service, and of the containers that had its sites. */
+static void end_crashes(struct hm_host_services *services, const struct hm_service *added)
+{
+    for (size_t i = services->count; i-- > 0;) {
+        struct hm_host_service *old = services->items[i];
+        if (hm_host_is_crash_remnant(old) && is_successor(added, &old->service)) {
+            hm_host_services_take(services, old);
+            hm_host_service_free(old);
+        } else if (old->crash == HM_CRASH_OPEN && is_successor(added, &old->service)) {
+            old->crash = HM_CRASH_REPLACED;
+        }
+    }
+}
+
 struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_service *service,
                                          bool is_privileged, enum hm_status *status,
                                          struct hm_buf *why)
@@ -108,7 +129,8 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
     }
     struct hm_host_service *before = hm_host_services_find(services, service);
     struct hm_host_service *own = hm_host_service_new(service, NULL, NULL);
-    const char *holder = before ? hm_host_container(before) : NULL;
+    bool is_new = !before || hm_host_is_crash_remnant(before);
+    const char *holder = is_new ? NULL : hm_host_container(before);
     const char *container = hm_host_container(own);
     *status = check_address(host, own, is_privileged, why);
     if (*status != HM_OK) {
@@ -135,9 +157,12 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
         hm_host_service_free(own);
         return NULL;
     }
-    hm_host_carry_over(host, before, own);
+    hm_host_carry_over(host, is_new ? NULL : before, own);
     if (before) {
         hm_host_service_free(before);
+    }
+    if (is_new) {
+        end_crashes(services, &own->service);
     }
     hm_host_services_add(services, own);
     return own;
@@ -193,6 +218,9 @@ static enum hm_status handle_announce(struct hm_host *host, const struct hm_host
     HM_LOCAL(hm_buf, dropped);
     enum hm_status status;
     struct hm_host_service *before = hm_host_services_find(&host->settings.services, &service);
+    if (before && hm_host_is_crash_remnant(before)) {
+        before = NULL;
+    }
     if (before && !before->config_origin) {
         describe_dropped_settings(before, requested, are_sites_declared, &dropped);
     } else if (before && before->dropped_ttl_s) {
@@ -287,11 +315,14 @@ static enum hm_status set_tags(struct hm_host *host, const struct hm_host_reques
     return handle_announce(host, request, &announce, false);
 }
 
-/* Returns true if commands must not change the service. A container's service may be changed if
+/* A container's service may be changed if
  * the container may be gone along with its engine: its port is closed, it has had no report
  * since startup, or it has a custom address whose port cannot be checked. */
-static bool is_fixed(const struct hm_host_service *own)
+bool hm_host_is_fixed(const struct hm_host_service *own)
 {
+    if (hm_host_is_crash_remnant(own)) {
+        return false;
+    }
     return own->config_origin ||
            (hm_host_container(own) && hm_addr_is_none(&own->address) &&
             !hm_check_is_closed(own->check) && hm_check_health(own->check) != HM_HEALTH_UNKNOWN);
@@ -306,7 +337,7 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
     for (size_t i = 0; i < services->count; i++) {
         const struct hm_host_service *own = services->items[i];
         if (hm_host_is_selected(host, own, requested)) {
-            if (!is_fixed(own)) {
+            if (!hm_host_is_fixed(own)) {
                 announced++;
             } else if (!declared) {
                 declared = own;
@@ -322,13 +353,13 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
     struct hm_addr addr = {0};
     for (size_t i = services->count; i > 0; i--) {
         struct hm_host_service *own = services->items[i - 1];
-        if (!is_fixed(own) && hm_host_is_selected(host, own, requested)) {
+        if (!hm_host_is_fixed(own) && hm_host_is_selected(host, own, requested)) {
             has_persistent = has_persistent || own->expires == HM_NEVER;
             /* Record the address if only one instance is withdrawn. */
             if (announced == 1) {
                 addr = hm_host_addr(host, &own->service);
             }
-            hm_host_set_drained(host, own, host->drain_all);
+            hm_host_forget_drain(host, own);
             hm_host_services_take(services, own);
             hm_host_service_free(own);
         }
@@ -356,21 +387,21 @@ static enum hm_status handle_drain(struct hm_host *host, const struct hm_host_re
     const bool draining = requested->what == HM_DRAIN;
     struct hm_addr addr = {0}; /* address of the instance, if only one matches */
     size_t matching = 0;
-    for (size_t i = 0; i < services->count; i++) {
-        struct hm_host_service *own = services->items[i];
-        if (hm_host_is_selected(host, own, requested)) {
-            set_draining(own, draining);
-            addr = matching++ ? (struct hm_addr){0} : hm_host_addr(host, &own->service);
-            if (requested->service.size) {
-                hm_host_set_drained(host, own, draining);
-            }
-        }
-    }
     if (requested->service.size == 0) {
         /* An autoscaler's drain (no token) is not persisted, because it may restart the machine
          * later. */
-        hm_host_drain_all(host, draining, request->token);
-        addr = (struct hm_addr){0};
+        hm_host_drain_all(host, (enum hm_instance_change)requested->what, request->token);
+    }
+    for (size_t i = 0; i < services->count; i++) {
+        struct hm_host_service *own = services->items[i];
+        if (!hm_host_is_selected(host, own, requested)) {
+            continue;
+        }
+        if (requested->service.size) {
+            hm_host_set_drained(host, own, draining);
+            addr = matching++ ? (struct hm_addr){0} : hm_host_addr(host, &own->service);
+        }
+        set_draining(own, hm_host_is_drained(host, own));
     }
     if (!draining) {
         hm_host_report_after_checks(host, request, requested, &addr, NULL);
@@ -424,6 +455,13 @@ static enum hm_status reply_with_checks(struct hm_host *host, const struct hm_ho
         if (!hm_host_is_selected(host, own, &intended)) {
             continue;
         }
+        if (hm_host_is_crash_remnant(own)) {
+            states[(*count)++] = (struct hm_check_state){
+                own->service.name, own->service.port,
+                hm_bytes_of_text("its container has crashed and was removed. Start a new "
+                                 "container, or withdraw the service")};
+            continue;
+        }
         if (own->history.is_displaced) {
             states[(*count)++] = (struct hm_check_state){
                 own->service.name, own->service.port,
@@ -449,12 +487,13 @@ static enum hm_status change_instance(struct hm_host *host, const struct hm_host
                                       const struct hm_change_instance *requested)
 {
     const struct hm_host_service *own = find_selected(host, requested);
-    bool is_all = requested->what <= HM_DRAIN && hm_addr_is_none(&requested->address);
+    bool is_drain_change = requested->what <= HM_DRAIN || requested->what == HM_UNDRAIN_ALL;
+    bool is_all = is_drain_change && hm_addr_is_none(&requested->address);
     if (requested->service.size ? !own : !is_all) {
         return refuse_unknown(host, request, requested);
     }
-    if (requested->what >= HM_REPORT_PASSING) {
-        return handle_check_update(host, request, own, requested);
+    if (is_drain_change) {
+        return handle_drain(host, request, requested);
     }
     switch (requested->what) {
     case HM_SET_TAGS:
@@ -462,7 +501,7 @@ static enum hm_status change_instance(struct hm_host *host, const struct hm_host
     case HM_WITHDRAW:
         return handle_withdraw(host, request, requested);
     default:
-        return handle_drain(host, request, requested);
+        return handle_check_update(host, request, own, requested);
     }
 }
 

@@ -1,25 +1,64 @@
 /* Drain state. A service stays drained until `undrain`, even across node restarts, so that a
- * machine under maintenance does not return to service automatically. */
+ * machine under maintenance does not return to service automatically. A drain by name outlasts the
+ * drain of the machine, because that instance may be faulty. */
 #include "modules/roles/host/host.h"
 
 #include <stdlib.h>
 #include <unistd.h>
 
+/* The exceptions in this file are the exemptions if the machine is drained, and otherwise the
+ * drains by name. */
 #define DRAINED_FILE "drained"
+/* The drains by name, as the exceptions of a message node_drained. The file is read only if the
+ * machine is drained. Release 2.1 ignores the file. */
+#define NAMED_DRAINS_FILE "drained-by-name"
 
-/* Finds a service among those whose state differs from `drain_all`. NULL: it is not there. */
-static struct hm_drained_service *find_exception(const struct hm_host *host,
-                                                 const struct hm_host_service *own)
+/* ---- sets ---- */
+
+static struct hm_drained_service *find_entry(const struct hm_drain_set *set,
+                                             const struct hm_host_service *own)
 {
     struct hm_name key = hm_host_service_key(own, 0);
-    return HM_FIND(host->exceptions, host->exceptions_count, each,
+    return HM_FIND(set->items, set->count, each,
                    each->port == own->service.port && hm_name_equal_nocase(&each->name, &key));
 }
 
-bool hm_host_is_drained(const struct hm_host *host, const struct hm_host_service *own)
+/* Adds or removes an instance. Returns true if the set has changed. */
+static bool update_set(struct hm_drain_set *set, const struct hm_host_service *own, bool is_member)
 {
-    return host->drain_all != (find_exception(host, own) != NULL);
+    const struct hm_drained_service *entry = find_entry(set, own);
+    if ((entry != nullptr) == is_member) {
+        return false;
+    }
+    if (entry) {
+        size_t index = (size_t)(entry - set->items);
+        HM_REMOVE(set->items, set->count, index, 1);
+        return true;
+    }
+    if (set->count == HM_HOST_SERVICES_MAX) {
+        HM_REMOVE(set->items, set->count, 0, 1);
+    }
+    HM_APPEND(set->items, set->count) =
+        (struct hm_drained_service){hm_host_service_key(own, 0), own->service.port};
+    return true;
 }
+
+/* Removes the ports that a service no longer uses. Returns true if the set has changed. */
+static bool remove_unused(struct hm_drain_set *set, const struct hm_host_services *services,
+                          const struct hm_name *name)
+{
+    const uint32_t old_count = set->count;
+    for (size_t i = set->count; i-- > 0;) {
+        const struct hm_service like = {.name = *name, .port = set->items[i].port};
+        if (hm_name_equal_nocase(name, &set->items[i].name) &&
+            !hm_host_services_find(services, &like)) {
+            HM_REMOVE(set->items, set->count, i, 1);
+        }
+    }
+    return set->count != old_count;
+}
+
+/* ---- files ---- */
 
 bool hm_host_is_machine_shutting_down(void)
 {
@@ -29,71 +68,107 @@ bool hm_host_is_machine_shutting_down(void)
     return directory && access(path, F_OK) == 0;
 }
 
+static void save_file(struct hm_host *host, const char *file, bool all,
+                      const struct hm_drain_set *set)
+{
+    HM_LOCAL(hm_buf, bytes);
+    hm_message_encode(&bytes, &HM_MSG(node_drained, .all = all, .exceptions = set->items,
+                                      .exceptions_count = set->count));
+    hm_module_save_file(host->ctx, file, hm_buf_view(&bytes));
+}
+
 /* Persists the drain state, except during a shutdown: that drain must end with the reboot. */
 static void persist_drains(struct hm_host *host)
 {
     if (hm_host_is_machine_shutting_down()) {
         return;
     }
-    struct hm_message message =
-        HM_MSG(node_drained, .all = host->drain_all, .exceptions = host->exceptions,
-               .exceptions_count = host->exceptions_count);
-    HM_LOCAL(hm_buf, bytes);
-    hm_message_encode(&bytes, &message);
-    hm_module_save_file(host->ctx, DRAINED_FILE, hm_buf_view(&bytes));
+    save_file(host, NAMED_DRAINS_FILE, false, &host->named_drains);
+    save_file(host, DRAINED_FILE, host->drain_all,
+              host->drain_all ? &host->exemptions : &host->named_drains);
 }
 
-void hm_host_drain_all(struct hm_host *host, bool draining, bool keeps)
+/* Returns an empty message if the file is missing or corrupt. */
+static struct hm_node_drained load_file(const struct hm_host *host, const char *file,
+                                        struct hm_arena *arena)
 {
-    host->drain_all = draining;
-    host->exceptions_count = 0;
+    struct hm_message message;
+    if (hm_message_decode_only(hm_module_load_file(host->ctx, file), HM_MSG_node_drained, arena,
+                               &message) != HM_OK) {
+        return (struct hm_node_drained){};
+    }
+    return message.node_drained;
+}
+
+static void copy_exceptions(const struct hm_node_drained *saved, struct hm_drain_set *out)
+{
+    HM_EACH(saved->exceptions, saved->exceptions_count, exception) {
+        HM_APPEND(out->items, out->count) = *exception;
+    }
+}
+
+void hm_host_load_drains(struct hm_host *host)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_node_drained saved = load_file(host, DRAINED_FILE, &arena);
+    host->drain_all = saved.all;
+    if (host->drain_all) {
+        copy_exceptions(&saved, &host->exemptions);
+        saved = load_file(host, NAMED_DRAINS_FILE, &arena);
+    }
+    copy_exceptions(&saved, &host->named_drains);
+}
+
+/* ---- drains ---- */
+
+bool hm_host_is_drained_by_name(const struct hm_host *host, const struct hm_host_service *own)
+{
+    return find_entry(&host->named_drains, own) && !find_entry(&host->exemptions, own);
+}
+
+bool hm_host_is_drained(const struct hm_host *host, const struct hm_host_service *own)
+{
+    return (host->drain_all || find_entry(&host->named_drains, own)) &&
+           !find_entry(&host->exemptions, own);
+}
+
+void hm_host_drain_all(struct hm_host *host, enum hm_instance_change what, bool keeps)
+{
+    host->drain_all = what == HM_DRAIN;
+    host->exemptions.count = 0;
+    if (what == HM_UNDRAIN_ALL) {
+        host->named_drains.count = 0;
+    }
     if (keeps) {
+        persist_drains(host);
+    }
+}
+
+static void update_sets(struct hm_host *host, const struct hm_host_service *own, bool is_drained,
+                        bool is_exempt)
+{
+    bool has_changed = update_set(&host->named_drains, own, is_drained);
+    has_changed |= update_set(&host->exemptions, own, is_exempt);
+    if (has_changed) {
         persist_drains(host);
     }
 }
 
 void hm_host_set_drained(struct hm_host *host, const struct hm_host_service *own, bool draining)
 {
-    struct hm_drained_service *exception = find_exception(host, own);
-    if (hm_host_is_drained(host, own) == draining) {
-        return;
-    }
-    if (exception) {
-        *exception = host->exceptions[--host->exceptions_count];
-    } else {
-        /* The list may contain services that no longer exist, so evict the oldest entry. */
-        if (host->exceptions_count == HM_HOST_SERVICES_MAX) {
-            HM_REMOVE(host->exceptions, host->exceptions_count, 0, 1);
-        }
-        HM_APPEND(host->exceptions, host->exceptions_count) =
-            (struct hm_drained_service){hm_host_service_key(own, 0), own->service.port};
-    }
-    persist_drains(host);
+    update_sets(host, own, draining, !draining && host->drain_all);
+}
+
+void hm_host_forget_drain(struct hm_host *host, const struct hm_host_service *own)
+{
+    update_sets(host, own, false, false);
 }
 
 void hm_host_forget_unused_drains(struct hm_host *host, const struct hm_name *name)
 {
-    const struct hm_host_services *services = &host->settings.services;
-    for (size_t i = host->exceptions_count; i-- > 0;) {
-        const struct hm_service like = {.name = *name, .port = host->exceptions[i].port};
-        if (hm_name_equal_nocase(name, &host->exceptions[i].name) &&
-            !hm_host_services_find(services, &like)) {
-            HM_REMOVE(host->exceptions, host->exceptions_count, i, 1);
-            persist_drains(host);
-        }
-    }
-}
-
-void hm_host_load_drains(struct hm_host *host)
-{
-    struct hm_bytes bytes = hm_module_load_file(host->ctx, DRAINED_FILE);
-    HM_LOCAL(hm_arena, arena);
-    struct hm_message message;
-    if (hm_message_decode_only(bytes, HM_MSG_node_drained, &arena, &message) == HM_OK) {
-        const struct hm_node_drained *drained = &message.node_drained;
-        host->drain_all = drained->all;
-        for (uint32_t i = 0; i < drained->exceptions_count; i++) {
-            HM_APPEND(host->exceptions, host->exceptions_count) = drained->exceptions[i];
-        }
+    bool has_changed = remove_unused(&host->named_drains, &host->settings.services, name);
+    has_changed |= remove_unused(&host->exemptions, &host->settings.services, name);
+    if (has_changed) {
+        persist_drains(host);
     }
 }

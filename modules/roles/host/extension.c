@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+static constexpr uint32_t CRASH_REMNANT_S = 24 * 3600;
+
 static void report_health(struct hm_host_service *own, enum hm_health health, const char *why)
 {
     hm_check_report(own->check, own->plan.id ? own->plan.id : "", health, why);
@@ -12,6 +14,11 @@ static void report_health(struct hm_host_service *own, enum hm_health health, co
 
 static void remove_service(struct hm_host *host, struct hm_host_service *own)
 {
+    if (own->crash == HM_CRASH_OPEN) {
+        own->ttl_s = CRASH_REMNANT_S;
+        own->expires = hm_module_now(host->ctx) + 1000 * (hm_ms)CRASH_REMNANT_S;
+        return;
+    }
     hm_host_services_take(&host->settings.services, own);
     hm_host_service_free(own);
 }
@@ -49,6 +56,7 @@ void hm_host_extension_handle(struct hm_host *host, const struct hm_host_request
         reply.status = host->extension->request(host, &functions,
                                                 request->message->host_extension_request.body,
                                                 request->is_privileged, &changed);
+        hm_host_save_temporary(host);
         hm_host_save_announcements(host);
     } else {
         reply.status = HM_WRONG_FEATURE;

@@ -18,7 +18,8 @@ struct hm_host_functions {
                                         struct hm_buf *why); /* see hm_host_announce */
     /* Sets the result of the service's externally reported check. */
     void (*report_health)(struct hm_host_service *own, enum hm_health health, const char *why);
-    /* Removes a service from the host, and frees it. */
+    /* Removes a service from the host, and frees it. After HM_CRASH_OPEN, the service remains for a
+     * day instead; see hm_host_is_crash_remnant. */
     void (*remove)(struct hm_host *host, struct hm_host_service *own);
     void (*forget_unused_drains)(struct hm_host *host,
                                  const struct hm_name *name); /* see hm_host_forget_unused_drains */

@@ -1,6 +1,7 @@
 /* Delays the reports of announce and undrain until the health checks of the affected instances have
  * a result, so that a report is OK only if the instances receive traffic. */
 #include "core/private_api/host_calls.h"
+#include "core/service/instance_selector.h"
 #include "modules/roles/host/host.h"
 
 /* Further requests are answered with the current health, without a wait. */
@@ -20,6 +21,14 @@ struct hm_health_wait {
     hm_ms until;
 };
 
+/* The undrain of the machine does not concern an instance that stays drained. */
+static bool is_awaited(const struct hm_host *host, const struct hm_health_wait *wait,
+                       const struct hm_host_service *instance)
+{
+    return hm_host_is_selected(host, instance, &wait->selector) &&
+           (wait->selector.service.size || !hm_host_is_drained_by_name(host, instance));
+}
+
 /* Returns the first instance of the request for which `matches` is true, or NULL. */
 static const struct hm_host_service *find_instance(const struct hm_host *host,
                                                    const struct hm_health_wait *wait,
@@ -27,7 +36,7 @@ static const struct hm_host_service *find_instance(const struct hm_host *host,
 {
     struct hm_host_service **found =
         HM_FIND(host->settings.services.items, host->settings.services.count, instance,
-                matches(*instance) && hm_host_is_selected(host, *instance, &wait->selector));
+                matches(*instance) && is_awaited(host, wait, *instance));
     return found ? *found : NULL;
 }
 
@@ -54,14 +63,20 @@ static bool is_unready(const struct hm_host_service *instance)
            hm_check_find_not_passing(instance->check);
 }
 
-static void describe_unready(const struct hm_host_service *instance, struct hm_buf *out)
+static void describe_unready(const struct hm_host *host, const struct hm_host_service *instance,
+                             struct hm_buf *out)
 {
     const struct hm_service *service = &instance->service;
     if (service->draining) {
         hm_buf_printf(out,
-                      "%s is drained and receives no new requests until you run `hivemind undrain "
-                      "%s %u`",
-                      service->name.text, service->name.text, service->port);
+                      "%s is drained and receives no new requests until you run `hivemind undrain",
+                      service->name.text);
+        if (hm_host_is_drained_by_name(host, instance)) {
+            const struct hm_change_instance selector = hm_host_selector_of(host, instance);
+            hm_put_u8(out, ' ');
+            hm_instance_selector_write(&selector, out);
+        }
+        hm_put_u8(out, '`');
         return;
     }
     if (instance->history.is_displaced) {
@@ -81,7 +96,7 @@ static void report_change(struct hm_host *host, const struct hm_health_wait *wai
     HM_LOCAL(hm_buf, reason);
     const struct hm_host_service *unready = find_instance(host, wait, is_unready);
     if (unready) {
-        describe_unready(unready, &reason);
+        describe_unready(host, unready, &reason);
     } else if (wait->selector.service.size && !find_instance(host, wait, is_any)) {
         hm_buf_printf(&reason, "%s was withdrawn before its health check finished",
                       wait->selector.service.text);

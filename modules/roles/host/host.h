@@ -7,18 +7,22 @@
 
 #include <string.h>
 
+/* A set of instances, which need not exist any more. */
+struct hm_drain_set {
+    struct hm_drained_service *items; /* oldest first */
+    uint32_t count;                   /* at most HM_HOST_SERVICES_MAX */
+};
+
 struct hm_host {
     struct hm_module_ctx *ctx;
     /* Its services also include the services announced by command. */
     struct hm_host_settings settings;
     struct hm_checks checks;
     struct hm_port_tracker ports;
-    /* The whole host is drained, including services announced later, until all services are
-     * undrained. */
-    bool drain_all;
-    struct hm_drained_service *exceptions; /* services whose state differs from `drain_all` */
-    uint32_t exceptions_count;             /* at most HM_HOST_SERVICES_MAX */
-    struct hm_health_wait *health_waits;   /* requests that wait for a health check */
+    bool drain_all; /* the whole host is drained, including services announced later */
+    struct hm_drain_set named_drains;    /* drained by name, regardless of `drain_all` */
+    struct hm_drain_set exemptions;      /* undrained by name; empty without `drain_all` */
+    struct hm_health_wait *health_waits; /* requests that wait for a health check */
     size_t health_wait_count;
     struct hm_buf saved_check_states; /* the last stored node_passed message */
     uint64_t machine_start;           /* changes with every boot of the machine */
@@ -60,6 +64,13 @@ static inline const char *hm_host_container(const struct hm_host_service *own)
     const char *id = own->plan.reported ? own->plan.id : NULL;
     return id && strncmp(id, HM_CHECK_MANAGED, strlen(HM_CHECK_MANAGED)) == 0 ? id : NULL;
 }
+/* Returns true for the instance that remains of a container that has crashed and was then removed.
+ * The instance is closed, so that the crash does not look like a withdrawal. Labels cannot set a
+ * TTL, so the TTL marks such an instance, also in files and backups. */
+static inline bool hm_host_is_crash_remnant(const struct hm_host_service *own)
+{
+    return own->ttl_s && hm_host_container(own);
+}
 /* Schedules a tick for the next deadline. */
 void hm_host_wake(struct hm_host *host);
 /* Stores the announcements that survive a restart. */
@@ -93,9 +104,15 @@ void hm_host_load_drains(struct hm_host *host);
  * assign such a port to a container that was never drained. */
 void hm_host_forget_unused_drains(struct hm_host *host, const struct hm_name *name);
 bool hm_host_is_drained(const struct hm_host *host, const struct hm_host_service *own);
+[[nodiscard]] bool hm_host_is_drained_by_name(const struct hm_host *host,
+                                              const struct hm_host_service *own);
+/* Drains or undrains an instance by name. */
 void hm_host_set_drained(struct hm_host *host, const struct hm_host_service *own, bool draining);
-/* Drains or undrains all services. With `keeps`, the state persists across restarts. */
-void hm_host_drain_all(struct hm_host *host, bool draining, bool keeps);
+/* Makes a withdrawn instance follow the drain of the machine again. */
+void hm_host_forget_drain(struct hm_host *host, const struct hm_host_service *own);
+/* Applies HM_DRAIN, HM_UNDRAIN or HM_UNDRAIN_ALL to the whole machine. With `keeps`, the state
+ * persists across restarts. */
+void hm_host_drain_all(struct hm_host *host, enum hm_instance_change what, bool keeps);
 /* Returns true if the machine is shutting down. The systemd unit creates this marker, which does
  * not survive a reboot, and then drains the host before its services stop. */
 bool hm_host_is_machine_shutting_down(void);
@@ -103,6 +120,13 @@ bool hm_host_is_machine_shutting_down(void);
  * not set matches any instance. */
 bool hm_host_is_selected(const struct hm_host *host, const struct hm_host_service *instance,
                          const struct hm_change_instance *selector);
+/* Returns the shortest selector with a port that matches only this instance. */
+[[nodiscard]] struct hm_change_instance hm_host_selector_of(const struct hm_host *host,
+                                                            const struct hm_host_service *instance);
+/* Returns true if commands must not change the service. */
+[[nodiscard]] bool hm_host_is_fixed(const struct hm_host_service *own);
+/* Answers a request of core/wire/instance_state_requests.h. */
+void hm_host_on_state_request(const struct hm_host *host, const struct hm_role_request *request);
 /* Publishes an announcement or an undrain, and replies with a change report once the checks of the
  * selected instances have a result. An undrain fails with HM_TIMEOUT unless the previously drained
  * instances pass a new check within the timeout of `selector`. `addr` and `warning` (NULL: none)

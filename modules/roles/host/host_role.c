@@ -8,6 +8,7 @@
 #include "core/service/shutdown_tag.h"
 #include "core/service/tags.h"
 #include "core/service/ttl_tag.h"
+#include "core/wire/instance_state_requests.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/lost_port_request.h"
 #include "modules/modules.h"
@@ -47,6 +48,18 @@ bool hm_host_is_selected(const struct hm_host *host, const struct hm_host_servic
     return hm_addr_is_none(&selector->address) || hm_addr_same_ip(&selector->address, &addr);
 }
 
+struct hm_change_instance hm_host_selector_of(const struct hm_host *host,
+                                              const struct hm_host_service *instance)
+{
+    struct hm_change_instance selector = {.service = instance->service.name,
+                                          .port = instance->service.port};
+    if (HM_FIND(host->settings.services.items, host->settings.services.count, other,
+                *other != instance && hm_host_is_selected(host, *other, &selector))) {
+        selector.address = hm_host_addr(host, &instance->service);
+    }
+    return selector;
+}
+
 /* After `undrain`, an instance gets no new clients until its check passes. While the instance seems
  * healthy, it stays drained, so that it keeps its sessions. Otherwise the drain must not hide the
  * failure, and the instance must not become a last resort. */
@@ -65,7 +78,8 @@ static struct hm_service describe_service(const struct hm_host_service *own)
     struct hm_service service = own->service;
     service.health = own->check ? (uint8_t)hm_check_health(own->check) : HM_HEALTH_UNKNOWN;
     /* A service without an explicit check gets traffic immediately, until its port closes. */
-    if (hm_check_is_closed(own->check) || own->history.is_displaced) {
+    if (hm_check_is_closed(own->check) || own->history.is_displaced ||
+        hm_host_is_crash_remnant(own)) {
         service.checked = true;
         service.health = HM_HEALTH_CLOSED;
     }
@@ -261,6 +275,7 @@ void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
 {
     if (before && !hm_host_container(before) == !hm_host_container(after)) {
         after->history = before->history;
+        after->crash = before->crash;
     }
     /* After `undrain`, only a pass releases the instance, even if its check is replaced. */
     bool is_held = before && hm_check_waits(before->check);
@@ -399,7 +414,7 @@ static bool is_to_pass(const struct hm_host_service *service)
 
 static bool is_failing(const struct hm_host_service *service)
 {
-    return service->history.is_displaced ||
+    return service->history.is_displaced || hm_host_is_crash_remnant(service) ||
            (service->check && hm_check_health(service->check) >= HM_HEALTH_FAILING);
 }
 
@@ -641,6 +656,9 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
 {
     if (request->number == HM_LOST_PORT_REQUEST) {
         hm_port_tracker_on_request(hm_module_state(ctx), request);
+    } else if (request->number == HM_NAMED_DRAINS_REQUEST ||
+               request->number == HM_FIXED_INSTANCES_REQUEST) {
+        hm_host_on_state_request(hm_module_state(ctx), request);
     } else {
         handle_autoscaler_request(ctx, request);
     }
@@ -657,7 +675,8 @@ static void fini_host(struct hm_module_ctx *ctx)
     hm_buf_fini(&host->announced);
     hm_host_extension_fini(host);
     hm_buf_fini(&host->refusals);
-    hm_free(host->exceptions);
+    hm_free(host->named_drains.items);
+    hm_free(host->exemptions.items);
     hm_host_free_health_waits(host);
 }
 
@@ -665,6 +684,8 @@ static const struct hm_request_type requests[] = {
     {HM_HOST_LOAD, "load", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_HOST_DRAIN, "drain", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_LOST_PORT_REQUEST, "find lost port", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
+    {HM_NAMED_DRAINS_REQUEST, "list named drains", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
+    {HM_FIXED_INSTANCES_REQUEST, "list fixed instances", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
 

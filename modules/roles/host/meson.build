@@ -20,6 +20,7 @@ module = {
     'host_role.c',
     'port_history_file.c',
     'port_tracker.c',
+    'state_requests.c',
     'services.c',
     'settings.c',
   ),

@@ -39,6 +39,9 @@ static bool are_neighbors(const struct hm_host *host, const struct hm_host_servi
         hm_name_equal_nocase(&a->service.name, &b->service.name) || is_udp(a) != is_udp(b)) {
         return false;
     }
+    if (hm_host_is_crash_remnant(a) || hm_host_is_crash_remnant(b)) {
+        return false;
+    }
     const struct hm_addr first = hm_host_addr(host, &a->service);
     const struct hm_addr second = hm_host_addr(host, &b->service);
     return hm_addr_equal(&first, &second);

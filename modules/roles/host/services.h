@@ -7,6 +7,12 @@
 
 #define HM_HOST_WEIGHT_DEFAULT 100u
 
+enum hm_container_crash : uint8_t {
+    HM_CRASH_NONE,
+    HM_CRASH_OPEN,     /* the container has crashed */
+    HM_CRASH_REPLACED, /* the host has since announced a successor */
+};
+
 struct hm_host_service {
     struct hm_service service; /* owns its lists and strings; its health comes from `check` */
     struct hm_addr address; /* custom address, with port 0; if unset, the host's addresses apply */
@@ -20,6 +26,7 @@ struct hm_host_service {
     struct hm_check *check;    /* NULL: the service has no check, or the check has not been
                                   started */
     struct hm_port_history history;
+    enum hm_container_crash crash;
 };
 
 /* A list of services, in which no two have the same name, port and own address. All zero is a valid

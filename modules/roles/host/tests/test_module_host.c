@@ -310,7 +310,38 @@ TEST(drains_one_service_or_all_services)
     assert_string_equal(fixture_text(&ctx.details), "services=3 (1 registered at runtime)\n"
                                                     "draining services=web:80, new:1\n");
     drain(&ctx, "", false);
+    expect_services(&ctx, "web:80 *, api:90, new:1");
+    assert_int_equal(fixture_request(&ctx, NULL, &HM_MSG(change_instance, .what = HM_UNDRAIN_ALL)),
+                     HM_OK);
     expect_services(&ctx, "web:80, api:90, new:1");
+    fixture_fini(&ctx);
+}
+
+TEST(a_drain_by_name_outlasts_the_drain_of_the_machine_and_a_restart)
+{
+    static const char yaml[] = NEEDED "services: [{name: web, port: 80}, {name: api, port: 90}]\n";
+    struct hm_module_ctx ctx;
+    struct hm_module_ctx again;
+    start(&ctx, yaml);
+    announce(&ctx, "job", 1);
+    drain(&ctx, "web", true);
+    drain(&ctx, "job", true);
+    drain(&ctx, "", true);
+    withdraw(&ctx, "job", 1);
+    fixture_init(&again, &hm_host_module, true);
+    hm_buf_set(&again.drained, hm_buf_view(&ctx.drained));
+    hm_buf_set(&again.named_drains, hm_buf_view(&ctx.named_drains));
+    assert_int_equal(fixture_start(&again, yaml, &(struct hm_buf){}), HM_OK);
+    announce(&again, "job", 1);
+    expect_services(&again, "web:80 *, api:90 *, job:1 *");
+    drain(&again, "", false);
+    expect_services(&again, "web:80 *, api:90, job:1");
+    drain(&again, "", true);
+    drain(&again, "api", true);
+    drain(&again, "web", false);
+    drain(&again, "", false);
+    expect_services(&again, "web:80, api:90 *, job:1");
+    fixture_fini(&again);
     fixture_fini(&ctx);
 }
 

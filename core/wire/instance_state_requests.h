@@ -1,0 +1,13 @@
+/* The requests with which a command reads what the catalog does not show about its host's
+ * instances. The role `host` answers them only for its own node, since release 3.0. A reply has one
+ * line for each instance, which hm_instance_selector_read parses. */
+#pragma once
+
+#include <stdint.h>
+
+/* Returns the instances that are drained by name, after a first line: "1" if the whole machine is
+ * drained, and otherwise "0". */
+constexpr uint32_t HM_NAMED_DRAINS_REQUEST = 4;
+/* The body is the name of a service. Returns its instances that no request can withdraw or replace,
+ * because the configuration or a container defines them. */
+constexpr uint32_t HM_FIXED_INSTANCES_REQUEST = 5;

@@ -1,0 +1,38 @@
+/* Answers the requests of core/wire/instance_state_requests.h. */
+#include "core/service/instance_selector.h"
+#include "core/wire/instance_state_requests.h"
+#include "modules/roles/host/host.h"
+
+static bool is_requested(const struct hm_host *host, const struct hm_role_request *request,
+                         const struct hm_host_service *own)
+{
+    if (request->number == HM_NAMED_DRAINS_REQUEST) {
+        return hm_host_is_drained_by_name(host, own);
+    }
+    struct hm_bytes body = request->body;
+    struct hm_name service;
+    return hm_text_name(&body, &service) && hm_name_equal_nocase(&own->service.name, &service) &&
+           hm_host_is_fixed(own);
+}
+
+void hm_host_on_state_request(const struct hm_host *host, const struct hm_role_request *request)
+{
+    /* A node without the role passes its requests to another host. */
+    const struct hm_id id = hm_module_node_id(host->ctx);
+    if (!hm_id_is_none(&request->from) && !hm_id_equal(&request->from, &id)) {
+        hm_module_reply(host->ctx, request->token, &(struct hm_reply){.status = HM_DENIED});
+        return;
+    }
+    HM_LOCAL(hm_buf, body);
+    if (request->number == HM_NAMED_DRAINS_REQUEST) {
+        hm_buf_printf(&body, "%d\n", host->drain_all);
+    }
+    HM_EACH(host->settings.services.items, host->settings.services.count, own) {
+        if (is_requested(host, request, *own)) {
+            const struct hm_change_instance selector = hm_host_selector_of(host, *own);
+            hm_instance_selector_write(&selector, &body);
+            hm_put_u8(&body, '\n');
+        }
+    }
+    hm_module_reply(host->ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
+}
