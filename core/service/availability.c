@@ -346,14 +346,16 @@ static void add_loss(const struct hm_service_availability *before, struct hm_byt
     }
 }
 
-enum hm_cause hm_availability_route_loss(const struct hm_service_availability *before,
-                                         const struct hm_service_availability *after)
+struct hm_loss hm_availability_route_loss(const struct hm_service_availability *before,
+                                          const struct hm_service_availability *after)
 {
     const struct hm_destination route = hm_destination_of_route(0);
     const struct hm_instance_set old = select_for_destination(before, route);
     const struct hm_instance_set left = select_for_destination(after, route);
     const struct hm_availability result = hm_instance_set_evaluate(&left);
-    return is_loss(hm_instance_set_evaluate(&old), result) ? result.cause : HM_CAUSE_NONE;
+    const struct hm_availability previous = hm_instance_set_evaluate(&old);
+    return (struct hm_loss){.cause = is_loss(previous, result) ? result.cause : HM_CAUSE_NONE,
+                            .was_last_resort = previous.verdict == HM_VERDICT_UNAVAILABLE};
 }
 
 void hm_availability_losses(const struct hm_service_availability *before,

@@ -257,8 +257,8 @@ struct hm_losses {
  * counts only while the service works. The names point into `before`. */
 void hm_availability_losses(const struct hm_service_availability *before,
                             const struct hm_service_availability *after, struct hm_losses *out);
-/* Returns why a route from another service would be lost likewise, or HM_CAUSE_NONE. For a caller
- * that does not know the routes. */
-enum hm_cause hm_availability_route_loss(const struct hm_service_availability *before,
-                                         const struct hm_service_availability *after);
+/* Returns the loss of a route from another service, without a name. The cause is HM_CAUSE_NONE if
+ * there is no loss. For a caller that does not know the routes. */
+struct hm_loss hm_availability_route_loss(const struct hm_service_availability *before,
+                                          const struct hm_service_availability *after);
 void hm_losses_fini(struct hm_losses *losses);

@@ -23,8 +23,9 @@ static const struct {
     [HM_CAUSE_NONE] = {"none", "the cause is not known", "Run `hivemind doctor`"},
     [HM_CAUSE_NO_INSTANCE] = {"no_instance", "no host announces it",
                               "Add an instance that serves this name"},
-    [HM_CAUSE_DRAINED] = {"drained", "all its instances are drained",
-                          "To end the drain, run `hivemind undrain`"},
+    [HM_CAUSE_DRAINED] =
+        {"drained", "all its instances are drained",
+         "To end a drain, run `hivemind undrain SERVICE PORT` on the instance's host"},
     [HM_CAUSE_WAITING] = {"waiting", "its instances have not passed their health checks yet",
                           "Start the application, or correct the check"},
     [HM_CAUSE_UNHEALTHY] = {"unhealthy", "its remaining instances fail their health checks",

@@ -17,6 +17,7 @@ struct change {
     /* For an announcement: how it compares with the host's instances on the same port. */
     bool has_equal_instance;
     bool has_different_instance;
+    bool needs_forecast;
     struct hm_change_effect effect;
     unsigned status;
     json_t *response; /* NULL until the host has reported */
@@ -79,6 +80,13 @@ static void advance_change(struct hm_http_call *call)
     } else if (hm_change_effect_next_query(effect, &query)) {
         change->stage = QUERY;
         hm_http_query(call, &query, 0);
+    } else if (change->needs_forecast) {
+        change->needs_forecast = false;
+        hm_change_effect_start_forecast(effect, &change->request, false);
+        advance_change(call);
+    } else if (effect->refusal.size) {
+        hm_http_refuse(call, 409, "%s. If the other instances are previews, set `force`",
+                       hm_buf_text(&effect->refusal));
     } else if (!change->response) {
         change->stage = REPORT;
         hm_buf_set(&call->sites, hm_buf_view(&change->sites));
@@ -136,6 +144,9 @@ void hm_http_change_start(struct hm_http_call *call, const struct hm_message *re
                               .stage = COMPARISON,
                               .sites = call->sites,
                               .registration = call->registration};
+    bool is_undrain =
+        request->kind == HM_MSG_change_instance && request->change_instance.what == HM_UNDRAIN;
+    change->needs_forecast = !is_undrain && !hm_conf_flag(call->values, "force");
     call->sites = (struct hm_buf){0};
     call->registration = NULL;
     call->own = change;

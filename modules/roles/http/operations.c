@@ -8,6 +8,8 @@
 #include "modules/roles/http/instance_change.h"
 #include "modules/roles/http/listing.h"
 
+#include <string.h>
+
 /* ---- building queries ---- */
 
 static struct hm_message build_request(const struct hm_http_call *call)
@@ -17,7 +19,8 @@ static struct hm_message build_request(const struct hm_http_call *call)
     for (size_t i = 0; i < parameters->count; i++) {
         const char *name = parameters->keys[i].name;
         const struct hm_conf_node *value = hm_conf_get(call->values, name);
-        bool taken = !value || hm_request_builder_set(&request, name, value);
+        bool is_field = strcmp(name, "force") != 0; /* instance_change.c reads that parameter */
+        bool taken = !value || !is_field || hm_request_builder_set(&request, name, value);
         HM_ASSERT(taken);
     }
     return request;

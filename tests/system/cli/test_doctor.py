@@ -394,7 +394,7 @@ def fault_service_gone(world):
     world.web.cli("withdraw", "shop", "8080")
     world.web.cli("drain", "web")
     until("it is noted", lambda: "web is drained" in world.web.cli("doctor").stdout)
-    world.web.cli("undrain")
+    world.web.cli("undrain", "web")
     return "services"
 
 

@@ -235,7 +235,7 @@ def check_unlisted_announcement(sites):
 
 def check_excluded_service(sites):
     sites.run("hivemind split web v1=100")
-    sites.run("hivemind drain web 8081")
+    sites.run("hivemind drain web 8081 --force")
     problems, findings = sites.request_api("GET", "/problems", WEB_TOKEN)[1], run_doctor(sites)
     sites.run("hivemind undrain web 8081")
     assert [one["kind"] for one in problems if one["subject"] == "web"] == ["service_down"], problems
@@ -343,7 +343,7 @@ def test_a_tag_is_not_mistaken_for_the_state_of_a_split():
         announce(sites.hosts[0], *options, tag)
         assert sites.control.cli("split", "web", f"{tag}=100").returncode == 0
         for announced, is_unlisted in (tag, False), ("v2", True):
-            done = sites.hosts[0].cli("announce", *options, announced)
+            done = sites.hosts[0].cli("announce", *options, announced, "--force")
             assert (done.returncode, "no requests to this instance" in done.stdout) == (0, is_unlisted), done
 
 

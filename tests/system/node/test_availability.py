@@ -5,6 +5,7 @@ import http.server
 import json
 import re
 import threading
+import urllib.error
 import urllib.request
 
 import pytest
@@ -62,6 +63,13 @@ class Shop:
         self.warnings = done.stderr
         return read_losses(done.stdout)
 
+    def refuse(self, command):
+        """Runs a command that must fail and change nothing, and returns its error."""
+        instances = self.node.json("services")
+        done = self.node.cli(*command.split())
+        assert done.returncode == 1 and self.node.json("services") == instances, done
+        return done.stderr
+
     def open(self, method, path, body=None):
         request = urllib.request.Request(f"http://127.0.0.1:{self.api}{path}", json.dumps(body).encode() if body else None,
                                          {"Authorization": f"Bearer {TOKEN}"}, method=method)
@@ -106,7 +114,7 @@ def test_commands_name_their_losses_under_a_split(shop):
     assert shop.change(f"announce web {new} --vhost {BETA} --tag v2") == {}
     shop.expect_problems(("site_unavailable", "warning", BETA, "site_unlisted"))
     assert shop.change("split web v2=100") == {SHOP: "site_unlisted"}
-    assert shop.change(f"drain web {new}") == {"": "split_excludes", BETA: "drained"}
+    assert shop.change(f"drain web {new} --force") == {"": "split_excludes", BETA: "drained"}
     assert BETA in shop.warnings and SHOP not in shop.warnings
     shop.expect_problems(("service_down", "critical", "web", "split_excludes"))
     shop.expect_alerts("web")
@@ -125,8 +133,9 @@ def test_a_preview_hides_no_outage_of_a_declared_site_or_route(shop):
     shop.change(f"announce web {preview} --tag v1 --vhost preview.test")
     apply(shop.node, site(SHOP, "web"), site(BETA, "front", route("/shop", "web")))
     assert shop.change("split web v1=100") == {}
+    assert f"{SHOP} would become unavailable" in shop.refuse(f"withdraw web {old}")
     outages = {SHOP: "split_excludes", f"{BETA}/shop": "split_excludes"}
-    assert shop.change(f"withdraw web {old}") == outages
+    assert shop.change(f"withdraw web {old} --force") == outages
     shop.expect_alerts(*outages)
 
     shop.change("split web --clear")
@@ -143,12 +152,93 @@ def test_a_preview_hides_no_outage_of_a_declared_site_or_route(shop):
     assert f"site {SHOP} is unavailable: no undrained instance of web serves it" in report, report
 
 
-def test_wait_healthy_fails_only_for_its_own_outage(shop):
+def test_commands_and_routes_refuse_an_outage_that_a_split_would_cause(shop):
     old, new = shop.ports
     shop.change(f"announce web {old} --tag v1")
     shop.change("split web v1=100")
-    assert shop.change(f"announce web {old} --tag v2 --wait-healthy=1s", 1) == {"": "split_excludes"}
     assert shop.change(f"announce web {new} --tag v3 --wait-healthy") == {}
+    for command in f"drain web {old}", f"withdraw web {old}", f"announce web {old} --tag v2":
+        assert re.search("the split v1=100 .*`hivemind split web --clear`.* --force", shop.refuse(command))
+    retagged = {"name": "web", "port": old, "tags": ["v2"]}
+    for request in ("POST", f"/services/web/drain?port={old}"), ("DELETE", f"/services/web/{old}"), ("POST", "/services", retagged):
+        with pytest.raises(urllib.error.HTTPError) as refusal:
+            shop.open(*request)
+        assert refusal.value.code == 409 and "`force`" in json.load(refusal.value)["error"]
+    assert shop.request("POST", f"/services/web/drain?port={old}&force=true") == {"": "split_excludes"}
+    assert shop.change(f"drain web {old}") == shop.change("undrain web") == {}
+
+    # Without the split, these outages would happen too.
+    assert shop.change("drain web") == {"": "drained"} and "run `hivemind undrain web`" in shop.warnings
+    shop.change("undrain web")
+    assert shop.change(f"announce web {old} --tag v1 --tag more") == {}
+    assert shop.request("POST", "/services", **retagged, force=True) == {"": "split_excludes"}
+    assert shop.change(f"withdraw web {old}") == {}
+
+
+def test_a_split_protects_a_route_and_an_undeclared_site(shop):
+    old, new = shop.ports
+    shop.change(f"announce web {free_ports(1)[0]} --tag v1 --vhost preview.test")
+    shop.change(f"announce web {old} --tag v1 --vhost {SHOP}")
+    shop.change("split web v1=100")
+    assert f"{SHOP} would become unavailable" in shop.refuse(f"announce web {old} --tag v2 --vhost {SHOP}")
+    shop.change(f"announce web {old} --tag v1")
+    shop.change(f"announce web {new} --tag v2")
+    apply(shop.node, site(BETA, "front", route("/shop", "web")))
+    assert f"{BETA}/shop would become unavailable" in shop.refuse(f"drain web {old}")
+
+
+def test_a_split_refuses_no_drain_of_a_machine_and_no_change_without_a_quorum(shop):
+    old, new = shop.ports
+    service = f"{{name: web, port: {old}, tags: [v1]}}"
+    host = shop.cluster.add("h1", free_ports(1)[0], "host, dns", f"join: [127.0.0.1:{shop.node.port}]\nservices: [{service}]\n"
+                            f"dns: {{listen: '127.0.0.1:{free_ports(1)[0]}', zones: [{{name: corp.test}}]}}\n").start()
+    until("the split is committed", lambda: shop.node.cli("split", "web", "v1=100").returncode == 0)
+    shop.change(f"announce web {new} --tag v2")
+    until("h1 lists the preview", lambda: len(host.json("services", "web") or ()) == 2)
+    assert host.json("announce", "web", str(old))["losses"] == [], "the configuration keeps the tag"
+    assert read_losses(host.cli("drain", "--format=json").stdout) == {"": "split_excludes"}
+    assert host.cli("undrain").returncode == 0
+    assert "--force" in host.cli("drain", "web").stderr
+    shop.node.kill()
+    assert "--force" not in host.cli("drain", "web", "--timeout=500ms").stderr
+    assert f"web:{old}" in host.cli("status").stdout.partition("draining services")[2]
+
+
+def test_a_failed_host_alerts_although_an_unlisted_instance_remains(shop):
+    host = shop.cluster.add("h1", free_ports(1)[0], "host", f"join: [127.0.0.1:{shop.node.port}]\n").start()
+    until("h1 is healthy", host.is_healthy)
+    assert host.cli("announce", "web", str(shop.ports[0]), "--tag", "v1").returncode == 0
+    shop.change(f"announce web {free_ports(1)[0]} --tag v1 --vhost preview.test")
+    shop.change(f"announce web {shop.ports[1]} --tag v2 --vhost {SHOP}")
+    shop.change("split web v1=100")
+    host.kill()
+    shop.expect_problems(("site_unavailable", "critical", SHOP, "host_failed"))
+    shop.expect_alerts(SHOP)
+    shop.change(f"announce web {shop.ports[1]} --tag v2 --vhost {SHOP} --vhost {BETA}")
+    shop.expect_alerts(SHOP)  # the canary's new site has lost nothing
+    done = hivemind("forget", "h1", env={"HIVEMIND_SOCKET": str(shop.node.socket), "PATH": f"{BUILD}/bin:/usr/bin:/bin"})
+    assert done.returncode == 0, done
+    shop.expect_alerts()
+
+
+def test_undrain_keeps_the_drains_by_name(shop):
+    good, broken = shop.ports
+    advice = f"`hivemind undrain web {broken}`"
+    for port in shop.ports:
+        shop.change(f"announce web {port} --check /health")
+    shop.change(f"drain web {broken}")
+    assert advice in shop.refuse("undrain")
+    shop.change("drain")
+    shop.change(f"announce web {good} --check /health")
+    assert "`hivemind undrain`" in shop.warnings
+    assert shop.node.json("undrain", "--wait-healthy=20s")["status"] == "OK"
+    assert {one["addr"].split(":")[1]: one["condition"] for one in shop.node.json("services")} == {str(good): "healthy", str(broken): "draining"}
+    shop.change("drain")
+    shop.change("undrain")
+    assert advice in shop.warnings
+    assert shop.node.cli("undrain", "web", "--all").returncode == 2
+    shop.change("undrain --all --wait-healthy")
+    assert {one["condition"] for one in shop.node.json("services")} == {"healthy"}
 
 
 def test_one_site_fails_while_another_works(shop):

@@ -52,7 +52,7 @@ def test_a_standby_hides_no_failure_of_a_service_site_or_route():
 
         run_ok(cluster.control, "forget", "h1")
         cluster.expect({"a.test": "no_instance", "shop.test/api": "no_instance"})
-        run_ok(cluster.standby, "undrain")
+        run_ok(cluster.standby, "undrain", "--all")
         cluster.expect({})
         run_ok(cluster.standby, "drain")
         assert cluster.list_critical() == {}

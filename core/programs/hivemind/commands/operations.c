@@ -34,6 +34,19 @@ static struct hm_conf_node read_parameter(const struct hm_conf_key *key, const c
     return value;
 }
 
+static void check_undrain(struct hm_invocation *invocation, struct argp_state *state)
+{
+    struct hm_change_instance *requested = &((struct hm_message *)invocation->own)->change_instance;
+    hm_health_wait_check_option(invocation, state);
+    if (!hm_invocation_option(invocation, HM_KEY_UNDRAIN_ALL)) {
+        return;
+    }
+    if (requested->service.size || !hm_addr_is_none(&requested->address)) {
+        argp_error(state, "--all ends every drain on this machine, so omit NAME and --address");
+    }
+    requested->what = HM_UNDRAIN_ALL;
+}
+
 void hm_operation_read_parameters(struct hm_invocation *invocation, struct argp_state *state)
 {
     const struct hm_operation *operation = invocation->command->operation;
@@ -52,8 +65,8 @@ void hm_operation_read_parameters(struct hm_invocation *invocation, struct argp_
             hm_refuse_arguments(invocation->command, state, NULL);
         }
     }
-    if (option->key == HM_KEY_WAIT_HEALTHY) {
-        hm_health_wait_check_option(invocation, state);
+    if (option->key == HM_KEY_UNDRAIN_ALL) {
+        check_undrain(invocation, state);
     }
 }
 
@@ -93,6 +106,9 @@ static int run_drain(struct hm_invocation *invocation)
     requested->timeout_ms = invocation->options.timeout_ms;
     HM_LOCAL(hm_change_effect, effect);
     hm_change_effect_begin(&effect, &invocation->client, &requested->service);
+    if (hm_change_is_refused(invocation, &effect, request, false)) {
+        return EXIT_FAILED;
+    }
     return hm_change_request(invocation, request, &effect, describe_selection(requested),
                              " drained,");
 }
@@ -100,16 +116,31 @@ static int run_drain(struct hm_invocation *invocation)
 static int run_undrain(struct hm_invocation *invocation)
 {
     struct hm_message *request = invocation->own;
+    struct hm_change_instance *requested = &request->change_instance;
     struct hm_message reply;
-    request->change_instance.timeout_ms = invocation->options.timeout_ms;
+    requested->timeout_ms = invocation->options.timeout_ms;
+    HM_LOCAL(hm_named_drains, remaining);
+    if (requested->what == HM_UNDRAIN && requested->service.size == 0) {
+        hm_named_drains_fetch(&remaining, &invocation->client);
+    }
+    /* A drain silences alerts, so a script must not take this for the end of its own drain. */
+    if (remaining.count && !remaining.is_machine_drained) {
+        hm_print_error("cannot undrain the machine: only single instances are drained. Name a "
+                       "service, or use --all");
+        hm_named_drains_print(&remaining);
+        return EXIT_FAILED;
+    }
     HM_LOCAL(hm_change_effect, effect);
-    hm_change_effect_begin(&effect, &invocation->client, &request->change_instance.service);
+    hm_change_effect_begin(&effect, &invocation->client, &requested->service);
     int code = hm_change_send(invocation, request, &reply);
     if (code != EXIT_OK) {
         return code;
     }
-    return hm_health_wait_and_print(invocation, request, &reply, &effect,
-                                    describe_selection(&request->change_instance), " undrained,");
+    code = hm_health_wait_and_print(invocation, request, &reply, &effect, &remaining,
+                                    remaining.count ? "machine" : describe_selection(requested),
+                                    " undrained,");
+    hm_named_drains_print(&remaining);
+    return code;
 }
 
 static int run_withdraw(struct hm_invocation *invocation)
@@ -120,7 +151,12 @@ static int run_withdraw(struct hm_invocation *invocation)
     requested->timeout_ms = invocation->options.timeout_ms;
     HM_LOCAL(hm_change_effect, effect);
     hm_change_effect_begin(&effect, &invocation->client, &requested->service);
-    if (requested->address.family ||
+    bool has_file = hm_addr_is_none(&requested->address) &&
+                    hm_has_service_file(&requested->service, requested->port);
+    if (hm_change_is_refused(invocation, &effect, request, has_file)) {
+        return EXIT_FAILED;
+    }
+    if (!has_file ||
         !hm_undeclare_service(invocation, &requested->service, requested->port, &code)) {
         return hm_change_request(invocation, request, &effect, requested->service.text,
                                  " withdrawn,");

@@ -1,14 +1,16 @@
 #include "core/programs/hivemind/output/change_effect.h"
 
+#include "core/programs/hivemind/output/change_forecast.h"
 #include "core/programs/hivemind/output/show.h"
 #include "core/service/availability_text.h"
 #include "core/service/check_tag.h"
+#include "core/wire/instance_state_requests.h"
 #include "core/wire/route_requests.h"
 
 #include <string.h>
 #include <strings.h>
 
-#define ROUTES_TIMEOUT_MS 1000u
+#define ROLE_TIMEOUT_MS 1000u
 /* The node that answers may not have seen the change yet. Each pause is TRY_MS longer. */
 #define TRIES  6
 #define TRY_MS 50
@@ -18,7 +20,7 @@
 /* A service whose instances on this host have changed. */
 struct affected_service {
     struct hm_name name;
-    enum hm_cause route_loss; /* of the routes to the service, if there are any */
+    struct hm_loss route_loss; /* of the routes to the service, if there are any */
     struct hm_split split;
     /* The old and the new instances of this host, each with the current instances of other hosts.
      */
@@ -37,6 +39,7 @@ struct new_site {
 
 struct hm_measurement {
     const struct hm_message *request;
+    bool is_forecast;               /* the request has not been sent, and `report` is empty */
     struct hm_change_report report; /* only the status, the index and the address */
     uint32_t tries;                 /* of the current step */
     struct hm_instance_pager pager;
@@ -59,14 +62,6 @@ struct hm_change_instance hm_change_selector(const struct hm_message *request,
     return (struct hm_change_instance){.service = request->announce.service,
                                        .port = request->announce.port,
                                        .address = report->addr};
-}
-
-bool hm_change_selects(const struct hm_change_instance *selector,
-                       const struct hm_instance_view *instance)
-{
-    return (selector->port == 0 || instance->addr.port == selector->port) &&
-           (hm_addr_is_none(&selector->address) ||
-            hm_addr_same_ip(&selector->address, &instance->addr));
 }
 
 bool hm_change_is_applied(const struct hm_message *reply)
@@ -160,14 +155,14 @@ static bool should_read_again(const struct hm_change_effect *effect)
     const struct hm_change_report *report = &effect->measurement->report;
     const struct hm_change_instance selector = hm_change_selector(request, report);
     bool may_fail_soon = HM_FIND(effect->before.instances, effect->before.instances_count, instance,
-                                 hm_change_selects(&selector, instance) &&
+                                 hm_instance_selector_matches(&selector, instance) &&
                                      may_start_failing(instance, request, report));
     if (effect->measurement->tries >= (may_fail_soon ? FAILING_CHECK_TRIES : TRIES)) {
         return false;
     }
     return HM_FIND(
         effect->after.instances, effect->after.instances_count, instance,
-        hm_change_selects(&selector, instance) &&
+        hm_instance_selector_matches(&selector, instance) &&
             ((may_fail_soon && instance->passing) || is_outdated(instance, request, report)));
 }
 
@@ -291,8 +286,24 @@ static void advise_on_lost_site(const struct affected_service *service, struct h
     }
 }
 
-static void describe_loss(const struct affected_service *service, const struct hm_loss *loss,
-                          struct hm_buf *out)
+static bool is_drain(const struct hm_message *request)
+{
+    return request->kind == HM_MSG_change_instance && request->change_instance.what == HM_DRAIN;
+}
+
+/* Appends the command that ends exactly this drain. */
+static void advise_on_drain(const struct hm_change_instance *drain, struct hm_buf *out)
+{
+    hm_buf_append_text(out, "To end the drain, run `hivemind undrain");
+    if (drain->service.size) {
+        hm_put_u8(out, ' ');
+        hm_instance_selector_write(drain, out);
+    }
+    hm_put_u8(out, '`');
+}
+
+static void describe_loss(const struct hm_message *request, const struct affected_service *service,
+                          const struct hm_loss *loss, struct hm_buf *out)
 {
     hm_buf_printf(out, "no instance of %s is left", service->name.text);
     if (loss->vhost.size) {
@@ -300,7 +311,10 @@ static void describe_loss(const struct affected_service *service, const struct h
     } else {
         hm_buf_append_text(out, " for new clients, so the service is unavailable");
     }
-    if (loss->cause != HM_CAUSE_NO_INSTANCE) {
+    if (loss->cause == HM_CAUSE_DRAINED && is_drain(request)) {
+        hm_buf_printf(out, ": %s. ", hm_cause_text(loss->cause));
+        advise_on_drain(&request->change_instance, out);
+    } else if (loss->cause != HM_CAUSE_NO_INSTANCE) {
         hm_buf_printf(out, ": %s. %s", hm_cause_text(loss->cause), hm_cause_remedy(loss->cause));
     } else if (loss->vhost.size) {
         hm_buf_append_text(out, ". ");
@@ -323,13 +337,36 @@ static void add_own_instances(const struct hm_change_effect *effect,
     service->route_loss = hm_availability_route_loss(&service->before, &service->after);
 }
 
+/* Sets the refusal of a forecast, for the first loss that a split causes. `path` may be empty. */
+static void judge_loss(struct hm_change_effect *effect, const struct affected_service *service,
+                       const struct hm_loss *loss, struct hm_bytes path)
+{
+    struct hm_buf *out = &effect->refusal;
+    const char *name = service->name.text;
+    if (!effect->measurement->is_forecast || out->size || loss->was_last_resort ||
+        !hm_cause_is_split(loss->cause)) {
+        return;
+    }
+    hm_buf_printf(
+        out,
+        "cannot change the instances of %s: %.*s%.*s would become unavailable, because the split ",
+        name, HM_TEXT(loss->vhost.size ? loss->vhost : hm_bytes_of_text("the service")),
+        HM_TEXT(path));
+    hm_split_describe(&service->split, out);
+    hm_buf_printf(out,
+                  " would list none of its working instances. First list the new version with "
+                  "`hivemind split %s TAG=PERCENT..`, or run `hivemind split %s --clear`",
+                  name, name);
+}
+
 static void add_losses(struct hm_change_effect *effect, const struct affected_service *service)
 {
     HM_LOCAL(hm_losses, losses);
     hm_availability_losses(&service->before, &service->after, &losses);
     hm_show_losses(&service->name, &losses, effect->losses);
     HM_EACH(losses.items, losses.count, loss) {
-        describe_loss(service, loss, &effect->warnings);
+        describe_loss(effect->measurement->request, service, loss, &effect->warnings);
+        judge_loss(effect, service, loss, hm_bytes_of_text(""));
     }
 }
 
@@ -425,7 +462,7 @@ static bool depends_on_routes(const struct affected_service *service)
     note_route(&target);
     hm_availability_losses(&service->before, &service->after, &known);
     hm_availability_losses(&target.before, &target.after, &routed);
-    return service->route_loss != HM_CAUSE_NONE || known.count != routed.count ||
+    return service->route_loss.cause != HM_CAUSE_NONE || known.count != routed.count ||
            HM_FIND(known.items, known.count, loss,
                    loss->cause != routed.items[loss - known.items].cause ||
                        !hm_bytes_equal(loss->vhost, routed.items[loss - known.items].vhost));
@@ -442,11 +479,13 @@ static struct affected_service *take_target(const struct hm_change_effect *effec
 static void add_route_loss(struct hm_change_effect *effect, struct hm_bytes line)
 {
     const struct affected_service *target = take_target(effect, &line);
-    if (!target || target->route_loss == HM_CAUSE_NONE) {
+    if (!target || target->route_loss.cause == HM_CAUSE_NONE) {
         return;
     }
-    struct hm_loss loss = {.vhost = hm_text_word(&line), .cause = target->route_loss};
+    struct hm_loss loss = target->route_loss;
+    loss.vhost = hm_text_word(&line);
     struct hm_bytes path = hm_text_word(&line);
+    judge_loss(effect, target, &loss, path);
     hm_show_losses(&target->name, &(struct hm_losses){&loss, 1}, effect->losses);
     json_object_set_new(json_array_get(effect->losses, json_array_size(effect->losses) - 1), "path",
                         hm_json_text(path));
@@ -472,6 +511,7 @@ static void discard_losses(struct hm_change_effect *effect)
     json_decref(effect->losses);
     effect->losses = NULL;
     hm_buf_clear(&effect->warnings);
+    hm_buf_clear(&effect->refusal);
 }
 
 /* Replaces the losses. `routes` has the lines of the reply to HM_ROUTES_TO_SERVICES_REQUEST. */
@@ -497,6 +537,20 @@ static void list_losses(struct hm_change_effect *effect, struct hm_bytes routes)
     }
 }
 
+/* A node can list instances without a quorum, but the operator could not change the split. */
+static void accept_quorum(struct hm_change_effect *effect, const struct hm_message *reply)
+{
+    effect->step = HM_EFFECT_STEP_IDLE;
+    if (reply->kind != HM_MSG_control_reply || reply->control_reply.status != HM_OK) {
+        hm_buf_clear(&effect->refusal);
+    }
+}
+
+static enum hm_effect_step step_after_losses(const struct hm_change_effect *effect)
+{
+    return effect->refusal.size ? HM_EFFECT_STEP_QUORUM : HM_EFFECT_STEP_IDLE;
+}
+
 static void accept_routes(struct hm_change_effect *effect, const struct hm_message *reply)
 {
     bool is_answer = reply->kind == HM_MSG_answer;
@@ -504,17 +558,17 @@ static void accept_routes(struct hm_change_effect *effect, const struct hm_messa
         effect->pause_ms = effect->measurement->tries * TRY_MS;
         return;
     }
-    effect->step = HM_EFFECT_STEP_IDLE;
     if (is_answer && reply->answer.status == HM_OK) {
         list_losses(effect, reply->answer.data);
     }
+    effect->step = step_after_losses(effect);
 }
 
 static void finish_wildcards(struct hm_change_effect *effect)
 {
     struct hm_measurement *measurement = effect->measurement;
     list_losses(effect, hm_bytes_of_text(""));
-    enum hm_effect_step next = HM_EFFECT_STEP_IDLE;
+    enum hm_effect_step next = step_after_losses(effect);
     hm_buf_printf(&measurement->routes_request, "%llu",
                   (unsigned long long)measurement->report.index);
     HM_EACH(measurement->services, measurement->service_count, service) {
@@ -532,7 +586,9 @@ static void finish_services(struct hm_change_effect *effect)
     HM_EACH(measurement->services, measurement->service_count, service) {
         add_own_instances(effect, service);
     }
-    collect_new_sites(effect);
+    if (!measurement->is_forecast) {
+        collect_new_sites(effect);
+    }
     /* Any service can own a wildcard. */
     measurement->filter = (struct hm_instances_page_query){0};
     enter_step(effect, HM_EFFECT_STEP_WILDCARDS);
@@ -563,18 +619,9 @@ static void accept_page(struct hm_change_effect *effect, const struct hm_message
     }
 }
 
-static void accept_result(struct hm_change_effect *effect, const struct hm_message *reply)
+static void compare_listings(struct hm_change_effect *effect)
 {
     struct hm_measurement *measurement = effect->measurement;
-    if (!copy_listing(reply, &effect->after_arena, &effect->after)) {
-        discard_losses(effect);
-        return;
-    }
-    measurement->tries++;
-    if (should_read_again(effect)) {
-        effect->pause_ms = measurement->tries * TRY_MS;
-        return;
-    }
     collect_changed_services(effect);
     if (measurement->service_count == 0) {
         finish_services(effect);
@@ -587,6 +634,30 @@ static void accept_result(struct hm_change_effect *effect, const struct hm_messa
         filter->services[filter->services_count++].name = service->name;
     }
     enter_step(effect, HM_EFFECT_STEP_SERVICES);
+}
+
+static void accept_result(struct hm_change_effect *effect, const struct hm_message *reply)
+{
+    struct hm_measurement *measurement = effect->measurement;
+    if (!copy_listing(reply, &effect->after_arena, &effect->after)) {
+        discard_losses(effect);
+        return;
+    }
+    measurement->tries++;
+    if (should_read_again(effect)) {
+        effect->pause_ms = measurement->tries * TRY_MS;
+        return;
+    }
+    compare_listings(effect);
+}
+
+static void accept_fixed(struct hm_change_effect *effect, const struct hm_message *reply)
+{
+    if (reply->kind == HM_MSG_answer && reply->answer.status == HM_OK) {
+        effect->after = hm_change_forecast(&effect->before, effect->measurement->request,
+                                           reply->answer.data, &effect->after_arena);
+    }
+    compare_listings(effect);
 }
 
 static void free_measurement(struct hm_measurement *measurement)
@@ -611,18 +682,44 @@ void hm_change_effect_start_before(struct hm_change_effect *effect, const struct
     effect->step = HM_EFFECT_STEP_BEFORE;
 }
 
+static void start_measurement(struct hm_change_effect *effect, const struct hm_message *request)
+{
+    discard_losses(effect);
+    free_measurement(effect->measurement);
+    effect->measurement = hm_alloc(1, sizeof *effect->measurement);
+    *effect->measurement = (struct hm_measurement){.request = request};
+}
+
+void hm_change_effect_start_forecast(struct hm_change_effect *effect,
+                                     const struct hm_message *request, bool edits_config)
+{
+    bool has_split = effect->before.instances_count && effect->before.instances->split.size;
+    if (effect->service.size == 0 || !has_split) {
+        return;
+    }
+    start_measurement(effect, request);
+    effect->measurement->is_forecast = true;
+    effect->after =
+        hm_change_forecast(&effect->before, request, (struct hm_bytes){}, &effect->after_arena);
+    if (!has_changed_instance(effect, &effect->service)) {
+        return; /* renewing a TTL must stay cheap */
+    }
+    if (edits_config || is_drain(request)) {
+        compare_listings(effect);
+    } else {
+        effect->step = HM_EFFECT_STEP_FIXED;
+    }
+}
+
 void hm_change_effect_start_after(struct hm_change_effect *effect, const struct hm_message *request,
                                   const struct hm_change_report *report)
 {
     if (!effect->knows_before) {
         return;
     }
-    discard_losses(effect);
-    free_measurement(effect->measurement);
-    effect->measurement = hm_alloc(1, sizeof *effect->measurement);
-    *effect->measurement = (struct hm_measurement){
-        .request = request,
-        .report = {.status = report->status, .index = report->index, .addr = report->addr}};
+    start_measurement(effect, request);
+    effect->measurement->report = (struct hm_change_report){
+        .status = report->status, .index = report->index, .addr = report->addr};
     effect->step = HM_EFFECT_STEP_AFTER;
 }
 
@@ -641,7 +738,14 @@ bool hm_change_effect_next_query(const struct hm_change_effect *effect, struct h
     case HM_EFFECT_STEP_ROUTES:
         *query = HM_MSG(
             role_call, .role = hm_name_of("control"), .number = HM_ROUTES_TO_SERVICES_REQUEST,
-            .body = hm_buf_view(&measurement->routes_request), .timeout_ms = ROUTES_TIMEOUT_MS);
+            .body = hm_buf_view(&measurement->routes_request), .timeout_ms = ROLE_TIMEOUT_MS);
+        return true;
+    case HM_EFFECT_STEP_FIXED:
+        *query = HM_MSG(role_call, .role = hm_name_of("host"), .number = HM_FIXED_INSTANCES_REQUEST,
+                        .body = hm_name_bytes(&effect->service), .timeout_ms = ROLE_TIMEOUT_MS);
+        return true;
+    case HM_EFFECT_STEP_QUORUM:
+        *query = HM_MSG(control_query);
         return true;
     default:
         return false;
@@ -666,6 +770,12 @@ void hm_change_effect_accept(struct hm_change_effect *effect, const struct hm_me
     case HM_EFFECT_STEP_ROUTES:
         accept_routes(effect, reply);
         break;
+    case HM_EFFECT_STEP_FIXED:
+        accept_fixed(effect, reply);
+        break;
+    case HM_EFFECT_STEP_QUORUM:
+        accept_quorum(effect, reply);
+        break;
     case HM_EFFECT_STEP_IDLE:
         break;
     }
@@ -676,6 +786,7 @@ void hm_change_effect_fini(struct hm_change_effect *effect)
     free_measurement(effect->measurement);
     json_decref(effect->losses);
     hm_buf_fini(&effect->warnings);
+    hm_buf_fini(&effect->refusal);
     hm_arena_fini(&effect->after_arena);
     hm_arena_fini(&effect->arena);
 }

@@ -2,8 +2,7 @@
  * instances of this host. The result is advice, because other hosts can change at the same time.
  *
  * The commands and the HTTP API share this code, which does no I/O. After
- * hm_change_effect_start_before, and again after hm_change_effect_start_after, the caller runs the
- * queries:
+ * each function hm_change_effect_start_*, the caller runs the queries:
  *
  *     while (hm_change_effect_next_query(&effect, &query)) {
  *         pause(effect.pause_ms);
@@ -14,14 +13,17 @@
 
 #include "core/programs/hivemind/output/json.h"
 #include "core/service/instance_pager.h"
+#include "core/service/instance_selector.h"
 
 enum hm_effect_step {
     HM_EFFECT_STEP_IDLE,
     HM_EFFECT_STEP_BEFORE,
+    HM_EFFECT_STEP_FIXED,
     HM_EFFECT_STEP_AFTER,
     HM_EFFECT_STEP_SERVICES,
     HM_EFFECT_STEP_WILDCARDS,
     HM_EFFECT_STEP_ROUTES,
+    HM_EFFECT_STEP_QUORUM,
 };
 
 /* A zeroed struct is an unknown effect. */
@@ -39,10 +41,20 @@ struct hm_change_effect {
     struct hm_arena after_arena;
     json_t *losses;         /* see hm_show_losses; a route also has `path`. NULL: unknown */
     struct hm_buf warnings; /* one line for each loss */
+    /* The result of a forecast: why the request needs force, and what else to do. Empty: the
+     * request may be sent. */
+    struct hm_buf refusal;
 };
 
 /* Starts to record this host's instances of `service` before the change. */
 void hm_change_effect_start_before(struct hm_change_effect *effect, const struct hm_name *service);
+/* Starts to determine whether `request`, which has not been sent, would make a working service,
+ * site or route unavailable because of a split. The request is an announcement, a drain or a
+ * withdrawal, and must stay valid during the queries. `edits_config`: the caller also changes the
+ * instances in the node's configuration. A drain of the whole machine is never refused, and neither
+ * is a request while a listing fails, or while the split cannot be changed for lack of a quorum. */
+void hm_change_effect_start_forecast(struct hm_change_effect *effect,
+                                     const struct hm_message *request, bool edits_config);
 /* Starts to determine the losses after the node has answered `request`, an announce or
  * change_instance message, with `report`. The request must stay valid during the queries. A further
  * call replaces the results. */
@@ -60,6 +72,3 @@ bool hm_change_is_applied(const struct hm_message *reply);
 /* Returns the instances that `request` changes, as the service, port and address of the result. */
 struct hm_change_instance hm_change_selector(const struct hm_message *request,
                                              const struct hm_change_report *report);
-/* Returns true if the port and the address of a selector match the instance. */
-bool hm_change_selects(const struct hm_change_instance *selector,
-                       const struct hm_instance_view *instance);

@@ -313,14 +313,15 @@ static void check_drained_service(struct report *report, const struct hm_name *s
     }
     const char *name = service->text;
     add_service_down(report, service, cause);
-    hm_problem_set_detail(&report->list,
-                          "%s, and the other instances are drained. Restore the instance, or run "
-                          "`hivemind undrain` on a standby. If the service was retired, run "
-                          "`hivemind forget %s`",
-                          cause == HM_CAUSE_HOST_FAILED
-                              ? "the host of its last undrained instance failed or was shut down"
-                              : "its last undrained instance was deregistered",
-                          name);
+    hm_problem_set_detail(
+        &report->list,
+        "%s, and the other instances are drained. Restore the instance, or run "
+        "`hivemind undrain %s PORT` on a standby. If the service was retired, run "
+        "`hivemind forget %s`",
+        cause == HM_CAUSE_HOST_FAILED
+            ? "the host of its last undrained instance failed or was shut down"
+            : "its last undrained instance was deregistered",
+        name, name);
     hm_problem_set_command(&report->list, NULL, "hivemind services %s", name);
 }
 
@@ -445,7 +446,9 @@ static void report_drained_route(struct report *report, const struct hm_route_su
     set_cause(report, HM_CAUSE_DRAINED);
     track_route(report, route);
     hm_problem_set_detail(&report->list,
-                          "the affected requests get status 502 until you run `hivemind undrain`");
+                          "the affected requests get status 502 until you run `hivemind undrain %s "
+                          "PORT` on a host of that service",
+                          route->target.text);
     hm_problem_set_command(&report->list, NULL, "hivemind services %s", route->target.text);
 }
 

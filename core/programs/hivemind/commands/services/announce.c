@@ -36,8 +36,7 @@ enum {
     KEY_STICKY,
     KEY_BACKEND_HTTPS,
     KEY_BACKUP,
-    KEY_UDP,
-    KEY_FORCE
+    KEY_UDP
 };
 
 #define CHECK_COMMANDS_MAX 16u
@@ -84,8 +83,9 @@ static const struct argp_option options[] = {
     {"take-over", KEY_TAKE, 0, 0,
      "Take over virtual hosts that are reserved for another service. A reservation lasts for a day "
      "after that service is withdrawn. Use PORT 0 if the service runs only on other machines"},
-    {"force", KEY_FORCE, 0, 0,
-     "Replace an announcement even if a declared site or route loses its last instance"},
+    {"force", HM_KEY_FORCE_CHANGE, 0, 0,
+     "Replace an announcement even if a declared site or route loses its last instance, or if the "
+     "traffic split then lists no working instance of a service, site or route"},
     HM_OPTION_WAIT_HEALTHY,
     {"label", KEY_LABEL, 0, OPTION_HIDDEN,
      "Print the encoded announcement (used internally to parse container labels)"},
@@ -582,8 +582,12 @@ static int announce_instance(struct hm_invocation *invocation)
                 instance->addr.port == own->announce.port);
     /* Renewing a TTL must stay cheap. */
     bool is_replacement = before && !is_renewal(&own->announce, before);
-    if (is_replacement && !hm_invocation_option(invocation, KEY_FORCE) &&
+    if (is_replacement && !hm_invocation_option(invocation, HM_KEY_FORCE_CHANGE) &&
         hm_replacement_is_refused(&invocation->client, before, &own->announce)) {
+        return EXIT_FAILED;
+    }
+    struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
+    if (hm_change_is_refused(invocation, &effect, &request, own->command_count > 0)) {
         return EXIT_FAILED;
     }
     int code = own->takes_over ? take_over_vhosts(invocation, &own->announce) : EXIT_OK;
@@ -592,7 +596,6 @@ static int announce_instance(struct hm_invocation *invocation)
     }
     bool are_sites_declared =
         is_replacement && hm_sites_are_declared(&invocation->client, before, &own->announce);
-    struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
     struct hm_message reply;
     if (own->command_count) {
         code = declare_service(invocation);
@@ -617,7 +620,7 @@ static int announce_instance(struct hm_invocation *invocation)
                                                            reply.change_report.index);
     }
     code = hm_health_wait_and_print(invocation, &request, &reply, &effect,
-                                    own->announce.service.text, "");
+                                    &(struct hm_named_drains){}, own->announce.service.text, "");
     if (!invocation->options.json && hm_change_is_applied(&reply)) {
         print_advice(invocation, &own->announce, before, &reply.change_report);
     }
@@ -656,7 +659,8 @@ const struct hm_command hm_command_announce = {
            "is 0 if the announcement is committed. If the instance is not healthy, or some nodes "
            "do not serve it within the timeout, the command prints a warning and still succeeds, "
            "unless you use --wait-healthy. The exit code is 1 if a virtual host is rejected, if a "
-           "declared site or route would lose its last instance, or if the port has changed hands "
+           "declared site or route would lose its last instance, if the traffic split would cause "
+           "an outage, or if the port has changed hands "
            "between a public and a restricted service. It is "
            "5 if the announcement was sent to the nodes but cannot be committed because there is "
            "no quorum.",

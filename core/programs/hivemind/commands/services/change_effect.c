@@ -11,6 +11,9 @@ static enum hm_message_kind reply_kind_of(const struct hm_message *query)
     if (query->kind == HM_MSG_role_call) {
         return HM_MSG_answer;
     }
+    if (query->kind == HM_MSG_control_query) {
+        return HM_MSG_control_reply;
+    }
     return query->kind == HM_MSG_instances_page_query ? HM_MSG_instances_page
                                                       : HM_MSG_instances_reply;
 }
@@ -35,6 +38,21 @@ void hm_change_effect_begin(struct hm_change_effect *effect, struct hm_client *c
 {
     hm_change_effect_start_before(effect, service);
     run_queries(effect, client);
+}
+
+bool hm_change_is_refused(struct hm_invocation *invocation, struct hm_change_effect *effect,
+                          const struct hm_message *request, bool edits_config)
+{
+    if (hm_invocation_option(invocation, HM_KEY_FORCE_CHANGE)) {
+        return false;
+    }
+    hm_change_effect_start_forecast(effect, request, edits_config);
+    run_queries(effect, &invocation->client);
+    if (effect->refusal.size) {
+        hm_print_error("%s. If the other instances are previews, use --force",
+                       hm_buf_text(&effect->refusal));
+    }
+    return effect->refusal.size > 0;
 }
 
 void hm_change_effect_measure(struct hm_change_effect *effect, struct hm_client *client,

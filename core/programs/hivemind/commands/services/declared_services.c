@@ -90,23 +90,46 @@ int hm_declare_service(const struct hm_name *service, uint16_t port, const struc
     return code;
 }
 
-bool hm_undeclare_service(const struct hm_invocation *invocation, const struct hm_name *service,
-                          uint16_t port, int *code)
+/* Calls `visit` for each file of the service. Returns true if a call has returned true. */
+static bool visit_files(const struct hm_name *service, uint16_t port, bool (*visit)(const char *))
 {
     char pattern[PATH_MAX];
     size_t size = begin_path(pattern);
     glob_t found = {0};
     snprintf(pattern + size, sizeof pattern - size, port ? "%s-%u.yaml" : "%s-[0-9]*.yaml",
              service->text, port);
-    bool may = glob(pattern, 0, NULL, &found) == 0 && hm_may_declare_service(invocation);
-    bool undeclares = false;
-    for (size_t i = 0; i < found.gl_pathc && may; i++) {
+    bool has_match = glob(pattern, 0, NULL, &found) == 0;
+    bool result = false;
+    for (size_t i = 0; has_match && i < found.gl_pathc; i++) {
         /* The pattern for service web also matches announced-web-2-80.yaml of service web-2. */
         const char *path = found.gl_pathv[i];
         bool is_own = strrchr(path, '-') == path + size + strlen(service->text);
-        undeclares |= is_own && unlink(path) == 0;
+        result |= is_own && visit(path);
     }
     globfree(&found);
+    return result;
+}
+
+static bool accept_file(const char *)
+{
+    return true;
+}
+
+static bool remove_file(const char *path)
+{
+    return unlink(path) == 0;
+}
+
+bool hm_has_service_file(const struct hm_name *service, uint16_t port)
+{
+    return visit_files(service, port, accept_file);
+}
+
+bool hm_undeclare_service(const struct hm_invocation *invocation, const struct hm_name *service,
+                          uint16_t port, int *code)
+{
+    bool undeclares = hm_has_service_file(service, port) && hm_may_declare_service(invocation) &&
+                      visit_files(service, port, remove_file);
     *code = undeclares ? reload_node() : EXIT_OK;
     return undeclares;
 }

@@ -13,7 +13,6 @@
 
 #define WAIT_MS_DEFAULT 60000u
 #define POLL_MS         250
-#define LOSS_POLL_MS    1000
 #define CONNECT_MS      1000
 
 void hm_health_wait_check_option(const struct hm_invocation *invocation, struct argp_state *state)
@@ -51,12 +50,13 @@ static bool is_ready(const struct hm_instance_view *instance)
 /* Returns true if all selected instances of this host are ready. Otherwise sets `reason`.
  * Sets `needs_nginx` if the instances are ready and have a virtual host. */
 static bool are_instances_ready(struct hm_client *client, const struct hm_change_instance *selector,
-                                struct hm_buf *reason, bool *needs_nginx)
+                                const struct hm_named_drains *skipped, struct hm_buf *reason,
+                                bool *needs_nginx)
 {
     *needs_nginx = false;
     HM_LOCAL(hm_arena, arena);
     struct hm_message reply;
-    const struct hm_instances_reply *list = &reply.instances_reply;
+    struct hm_instances_reply *list = &reply.instances_reply;
     const struct hm_message query = HM_MSG(own_instances_query, .service = selector->service);
     hm_buf_set(reason, hm_bytes_of_text("the service catalog does not list the instance"));
     if (hm_control_request(&client->control, &query, client->timeout_ms, HM_MSG_instances_reply,
@@ -64,9 +64,11 @@ static bool are_instances_ready(struct hm_client *client, const struct hm_change
         list->status != HM_OK) {
         return false;
     }
+    HM_FILTER(list->instances, list->instances_count, instance,
+              !hm_named_drains_include(skipped, instance));
     const struct hm_instance_view *unready =
         HM_FIND(list->instances, list->instances_count, instance,
-                hm_change_selects(selector, instance) && !is_ready(instance));
+                hm_instance_selector_matches(selector, instance) && !is_ready(instance));
     if (unready) {
         struct hm_bytes cause = unready->passing
                                     ? hm_bytes_of_text(hm_condition_text(HM_CONDITION_CLOSED))
@@ -77,10 +79,10 @@ static bool are_instances_ready(struct hm_client *client, const struct hm_change
         return false;
     }
     *needs_nginx = HM_FIND(list->instances, list->instances_count, instance,
-                           hm_change_selects(selector, instance) &&
+                           hm_instance_selector_matches(selector, instance) &&
                                (instance->vhosts_count || instance->sites_count));
     return selector->service.size == 0 || HM_FIND(list->instances, list->instances_count, instance,
-                                                  hm_change_selects(selector, instance));
+                                                  hm_instance_selector_matches(selector, instance));
 }
 
 static enum hm_status status_of(const struct hm_message *reply)
@@ -119,13 +121,15 @@ static struct hm_change_instance selector_of(const struct hm_message *request,
  * repeated to obtain the confirmation of all nodes, but only while the instances are ready, so that
  * the wait does not undo a drain or withdrawal. Returns the exit code of a failed request. */
 static int await_traffic(struct hm_invocation *invocation, const struct hm_message *request,
-                         hm_ms deadline, struct hm_message *reply)
+                         const struct hm_named_drains *skipped, hm_ms deadline,
+                         struct hm_message *reply)
 {
     HM_LOCAL(hm_buf, reason);
     const struct hm_change_instance selector = selector_of(request, reply);
     struct hm_change_report *report = &reply->change_report;
     bool needs_nginx;
-    bool ready = are_instances_ready(&invocation->client, &selector, &reason, &needs_nginx);
+    bool ready =
+        are_instances_ready(&invocation->client, &selector, skipped, &reason, &needs_nginx);
     if (ready && is_served(reply, needs_nginx)) {
         return EXIT_OK;
     }
@@ -136,7 +140,7 @@ static int await_traffic(struct hm_invocation *invocation, const struct hm_messa
     while (is_accepted(reply) && !(ready && is_served(reply, needs_nginx)) &&
            hm_now_ms() < deadline) {
         (void)poll(NULL, 0, POLL_MS);
-        ready = are_instances_ready(&invocation->client, &selector, &reason, &needs_nginx);
+        ready = are_instances_ready(&invocation->client, &selector, skipped, &reason, &needs_nginx);
         int code = ready ? hm_change_send(invocation, request, reply) : EXIT_OK;
         if (code != EXIT_OK) {
             return code;
@@ -154,44 +158,6 @@ static int await_traffic(struct hm_invocation *invocation, const struct hm_messa
     return EXIT_OK;
 }
 
-/* Returns true if the split excludes a selected instance, and the change has caused a loss. A new
- * canary is excluded too, but causes no loss. */
-static bool has_left_split(const struct hm_change_effect *effect,
-                           const struct hm_change_instance *selector)
-{
-    /* Routes come last. A new route whose target is missing has nothing to do with the split. */
-    const json_t *first = json_array_get(effect->losses, 0);
-    return first && !json_object_get(first, "path") &&
-           HM_FIND(effect->after.instances, effect->after.instances_count, instance,
-                   hm_change_selects(selector, instance) && instance->passing &&
-                       instance->rank == HM_RANK_NONE);
-}
-
-/* Waits until `deadline` for another command to end such a loss. Otherwise changes the status of
- * the report. */
-static void await_split(struct hm_client *client, const struct hm_message *request, hm_ms deadline,
-                        struct hm_change_report *report, struct hm_change_effect *effect)
-{
-    const struct hm_change_instance selector = hm_change_selector(request, report);
-    bool has_outage = report->status == HM_OK && has_left_split(effect, &selector);
-    if (has_outage) {
-        hm_print_error(
-            "waiting: the split of %s lists no tag of this instance, which causes an outage",
-            selector.service.text);
-    }
-    while (has_outage && hm_now_ms() < deadline) {
-        (void)poll(NULL, 0, LOSS_POLL_MS);
-        hm_change_effect_measure(effect, client, request, report);
-        has_outage = !effect->losses || has_left_split(effect, &selector);
-    }
-    if (has_outage) {
-        report->status = HM_NOT_READY;
-        report->reason = hm_bytes_of_text(
-            "the split lists no tag of this instance, so nginx sends it no requests. Add the tag "
-            "with `hivemind split`, or announce the previous tag again");
-    }
-}
-
 /* Warns of each unavailable site of the selected instances that was not reported as a loss. */
 static void warn_unavailable_sites(const struct hm_change_effect *effect,
                                    const struct hm_change_instance *selector)
@@ -205,7 +171,8 @@ static void warn_unavailable_sites(const struct hm_change_effect *effect,
         }
     }
     HM_EACH(effect->after.instances, effect->after.instances_count, instance) {
-        HM_EACH(instance->sites, hm_change_selects(selector, instance) ? instance->sites_count : 0,
+        HM_EACH(instance->sites,
+                hm_instance_selector_matches(selector, instance) ? instance->sites_count : 0,
                 site) {
             char name[HM_DOMAIN_MAX + 1];
             if (site->verdict == HM_VERDICT_UNAVAILABLE &&
@@ -221,7 +188,8 @@ static void warn_unavailable_sites(const struct hm_change_effect *effect,
 
 int hm_health_wait_and_print(struct hm_invocation *invocation, const struct hm_message *request,
                              struct hm_message *reply, struct hm_change_effect *effect,
-                             const char *subject, const char *what)
+                             const struct hm_named_drains *skipped, const char *subject,
+                             const char *what)
 {
     const char *time = hm_invocation_option(invocation, HM_KEY_WAIT_HEALTHY);
     bool waits = time && is_accepted(reply);
@@ -230,15 +198,12 @@ int hm_health_wait_and_print(struct hm_invocation *invocation, const struct hm_m
         (void)hm_read_duration(time, &wait_ms);
     }
     hm_ms deadline = hm_now_ms() + wait_ms;
-    int code = waits ? await_traffic(invocation, request, deadline, reply) : EXIT_OK;
+    int code = waits ? await_traffic(invocation, request, skipped, deadline, reply) : EXIT_OK;
     if (code != EXIT_OK) {
         return code;
     }
     if (hm_change_is_applied(reply)) {
         hm_change_effect_measure(effect, &invocation->client, request, &reply->change_report);
-        if (waits) {
-            await_split(&invocation->client, request, deadline, &reply->change_report, effect);
-        }
     }
     code = hm_change_print(invocation, request, reply, effect, subject, what);
     if (!waits) {

@@ -75,8 +75,9 @@ static void report_failure(struct hm_client *client, const struct hm_change_repo
 static bool is_harmless_delay(const struct hm_message *request,
                               const struct hm_change_report *report)
 {
-    bool adds_traffic =
-        request->kind == HM_MSG_announce || request->change_instance.what == HM_UNDRAIN;
+    bool adds_traffic = request->kind == HM_MSG_announce ||
+                        request->change_instance.what == HM_UNDRAIN ||
+                        request->change_instance.what == HM_UNDRAIN_ALL;
     return adds_traffic && report->status == HM_TIMEOUT &&
            HM_FIND(report->serving, report->serving_count, role, role->served < role->total);
 }
