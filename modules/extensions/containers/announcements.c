@@ -55,7 +55,7 @@ static bool is_gone(const struct target *target, const struct hm_host_service *o
     struct hm_bytes engine = hm_bytes_of_text(id ? id + strlen(HM_CHECK_MANAGED) : "");
     struct hm_bytes name = hm_text_word(&engine);
     engine = hm_text_word(&engine);
-    if (!id || !hm_bytes_equal(all->engine, engine)) {
+    if (!id || hm_host_is_crash_remnant(own) || !hm_bytes_equal(all->engine, engine)) {
         return false;
     }
     return !HM_FIND(all->services, all->services_count, item,
@@ -73,6 +73,10 @@ static bool announce_service(const struct target *target, const struct hm_contai
     enum hm_status status;
     char text[256];
     service.port = find_addr(target, item).port;
+    bool has_crashed = service.health == HM_CONTAINER_HEALTH_CRASHED;
+    if (has_crashed) {
+        service.health = HM_HEALTH_CLOSED;
+    }
     snprintf(text, sizeof text, "%.*s", HM_TEXT(item->why));
     if (service.name.size == 0 || service.port == 0) {
         hm_buf_append_text(why, service.name.size == 0
@@ -103,7 +107,12 @@ static bool announce_service(const struct target *target, const struct hm_contai
     if (own) {
         hm_buf_append(why, outside.data, outside.size);
         own->service.draining = own->service.draining || item->service.draining;
-        target->functions->report_health(own, item->service.health, text);
+        target->functions->report_health(own, service.health, text);
+        if (!has_crashed) {
+            own->crash = HM_CRASH_NONE;
+        } else if (own->crash == HM_CRASH_NONE) {
+            own->crash = HM_CRASH_OPEN;
+        }
     }
     return own;
 }

@@ -7,7 +7,10 @@
 #include "core/programs/hivemind/local_system/program.h"
 #include "core/service/check_tag.h"
 
+#include <hivemind/system.h>
+
 #include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -20,6 +23,10 @@
 /* Maximum number of published ports; a limit of the `containers` message. */
 #define PUBLISHED_MAX 16u
 #define WHY_BYTES_MAX 200u
+
+/* An exit within this time after any signal counts as requested, because Podman names no signal. */
+static constexpr hm_ms SIGNAL_EXIT_MS = 10000;
+static constexpr int SIGNAL_EXIT_BASE = 128; /* plus the signal that has ended a process */
 
 /* ---- parsing the engine's data ---- */
 
@@ -173,6 +180,28 @@ static bool has_lost_network(int pid, const json_t *owner)
     return own && of_owner && own != of_owner;
 }
 
+void hm_container_note_start(struct hm_container *container)
+{
+    container->exit_code = 0;
+    container->is_stop_requested = false;
+    container->signaled_at = 0;
+}
+
+void hm_container_note_exit(struct hm_container *container, int exit_code, hm_ms now)
+{
+    container->exit_code = exit_code;
+    if (container->signaled_at && now < container->signaled_at + SIGNAL_EXIT_MS) {
+        container->is_stop_requested = true;
+    }
+}
+
+bool hm_container_has_crashed(const struct hm_container *container)
+{
+    int code = container->exit_code;
+    return !container->is_stop_requested && code != 0 && code != SIGNAL_EXIT_BASE + SIGINT &&
+           code != SIGNAL_EXIT_BASE + SIGTERM;
+}
+
 bool hm_container_read(struct hm_container *container, json_t *details, json_t *network)
 {
     const char *name;
@@ -188,6 +217,12 @@ bool hm_container_read(struct hm_container *container, json_t *details, json_t *
     if (!container->details || strncmp(container->name, name, sizeof container->name - 1) != 0) {
         snprintf(container->name, sizeof container->name, "%s", name);
         read_labels(container, labels);
+    }
+    if (pid <= 0) {
+        const json_t *code = json_object_get(json_object_get(details, "State"), "ExitCode");
+        hm_container_note_exit(container, (int)json_integer_value(code), hm_now_ms());
+    } else if (pid != container->pid) {
+        hm_container_note_start(container);
     }
     if (pid != container->pid) {
         container->stops_until = 0; /* the container has exited or restarted */
@@ -329,9 +364,8 @@ static enum hm_health find_fault(const struct hm_container *container,
     const char *status = hm_json_text_at(health, "Status");
     if (container->process < 0) {
         hm_buf_append_text(why, "the container has stopped");
-        if (container->pid == 0) {
-            hm_buf_printf(why, " with exit code %d",
-                          (int)json_integer_value(json_object_get(state, "ExitCode")));
+        if (container->pid == 0 || container->exit_code) {
+            hm_buf_printf(why, " with exit code %d", container->exit_code);
         }
         return HM_HEALTH_CLOSED;
     }
@@ -465,6 +499,9 @@ bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
                                                 .vhosts_count = announce->vhosts_count,
                                                 .health = (uint8_t)health,
                                                 .draining = is_stopping(container, now)};
+            if (container->process < 0 && hm_container_has_crashed(container)) {
+                item->service.health = HM_CONTAINER_HEALTH_CRASHED;
+            }
             put_tags(container, label, arena, &item->service);
         }
         list->services_count++;

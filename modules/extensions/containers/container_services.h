@@ -36,6 +36,10 @@ struct hm_container {
     int pid;           /* PID of the main process; 0: exited */
     int process;       /* pidfd of the main process; -1: exited */
     hm_ms stops_until; /* the container is stopping, and gets no new requests until then */
+    /* The following fields describe the latest run. */
+    int exit_code;          /* 0 until the engine has reported the exit */
+    bool is_stop_requested; /* the engine has reported a stop, or a signal that ends the process */
+    hm_ms signaled_at;      /* time of the last signal; 0: none */
 };
 
 /* Returns true if the JSON object `labels` has a Hivemind label. Ignores the one-off containers
@@ -44,6 +48,12 @@ bool hm_container_is_labelled(const json_t *labels);
 /* Stores the inspection results of the container and of the container whose network it uses,
  * which may be the same. Returns false if they are malformed. */
 bool hm_container_read(struct hm_container *container, json_t *details, json_t *network);
+/* Forgets how the previous run has ended. */
+void hm_container_note_start(struct hm_container *container);
+/* Records the exit code of the main process. */
+void hm_container_note_exit(struct hm_container *container, int exit_code, hm_ms now);
+/* Returns true if the latest run has ended with an error, and without a request to stop. */
+[[nodiscard]] bool hm_container_has_crashed(const struct hm_container *container);
 /* Appends the container's services and their problems to `list`. Returns true if an application
  * is not listening and may be starting. An open port is not checked again for `open_ms`. */
 bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,

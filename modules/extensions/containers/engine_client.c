@@ -192,32 +192,60 @@ static void schedule_inspections(const struct reader *reader, const char *id)
     }
 }
 
+/* `signal` is a number, such as "15". */
+static void handle_signal(struct reader *reader, struct hm_container *container, const char *signal)
+{
+    const char *stop = "SIGTERM";
+    int stop_s = 10;
+    (void)json_unpack(container->details, "{s:{s?i, s?s}}", "Config", "StopTimeout", &stop_s,
+                      "StopSignal", &stop);
+    const char *name = sigabbrev_np(atoi(signal));
+    if (!name || strcmp(stop, signal) == 0 || strstr(stop, name)) {
+        container->stops_until = hm_now_ms() + 1000 * (hm_ms)stop_s + 1000;
+        container->is_stop_requested = true;
+        reader->probe_at = 0;
+    }
+}
+
+/* The engine may remove a container before an inspection, so the events must show a crash. */
+static void follow_run(struct hm_container *container, const char *what, const json_t *attributes)
+{
+    if (strcmp(what, "start") == 0) {
+        hm_container_note_start(container);
+    } else if (strcmp(what, "kill") == 0) {
+        container->signaled_at = hm_now_ms();
+    } else if (strcmp(what, "stop") == 0) {
+        container->is_stop_requested = true;
+    } else if (strcmp(what, "die") == 0) {
+        hm_container_note_exit(container, atoi(hm_json_text_at(attributes, "exitCode")),
+                               hm_now_ms());
+    }
+}
+
 static void handle_event(struct reader *reader, json_t *event)
 {
     const char *what;
     const char *id;
-    const char *connected = ""; /* the container that joined or left a network */
-    const char *signal = "0";
-    const char *stop = "SIGTERM";
-    int stop_s = 10;
-    if (json_unpack(event, "{s:s, s:{s:s, s:{s?s, s?s}}}", "Action", &what, "Actor", "ID", &id,
-                    "Attributes", "signal", &signal, "container", &connected) != 0 ||
+    json_t *attributes;
+    if (json_unpack(event, "{s:s, s:{s:s, s:o}}", "Action", &what, "Actor", "ID", &id, "Attributes",
+                    &attributes) != 0 ||
         strncmp(what, "exec_", 5) == 0) {
         return;
     }
-    bool is_network = strcmp(hm_json_text_at(event, "Type"), "network") == 0;
-    struct hm_container *container = find_container(reader, is_network ? connected : id);
-    if (strcmp(what, "kill") != 0) {
+    if (strcmp(hm_json_text_at(event, "Type"), "network") == 0) {
+        id = hm_json_text_at(attributes, "container"); /* has joined or left the network */
+    }
+    struct hm_container *container = find_container(reader, id);
+    if (container) {
+        follow_run(container, what, attributes);
+    }
+    /* Podman names no signal, and shows a stop in its list instead. */
+    const char *signal = hm_json_text_at(attributes, "signal");
+    if (strcmp(what, "kill") != 0 || *signal == '\0') {
         reader->list_at = 0;
-        schedule_inspections(reader, is_network ? connected : id);
+        schedule_inspections(reader, id);
     } else if (container) {
-        (void)json_unpack(container->details, "{s:{s?i, s?s}}", "Config", "StopTimeout", &stop_s,
-                          "StopSignal", &stop);
-        const char *name = sigabbrev_np(atoi(signal)); /* a number, such as "15" */
-        if (!name || strcmp(stop, signal) == 0 || strstr(stop, name)) {
-            container->stops_until = hm_now_ms() + 1000 * (hm_ms)stop_s + 1000;
-            reader->probe_at = 0;
-        }
+        handle_signal(reader, container, signal);
     }
 }
 
@@ -332,6 +360,28 @@ static void inspect_container(struct reader *reader, struct hm_container *contai
     }
 }
 
+/* Removes the containers that the list of `listed_at` lacks. The node first learns of a crash. */
+static void remove_missing(struct reader *reader, hm_ms listed_at)
+{
+    bool has_crash = false;
+    HM_EACH(reader->items, reader->count, container) {
+        if ((*container)->listed_at != listed_at) {
+            hm_close((*container)->process);
+            (*container)->process = -1;
+            has_crash |= hm_container_has_crashed(*container);
+        }
+    }
+    if (has_crash) {
+        send_list(reader);
+    }
+    for (size_t i = reader->count; i-- > 0;) {
+        if (reader->items[i]->listed_at != listed_at) {
+            hm_container_free(reader->items[i]);
+            HM_REMOVE(reader->items, reader->count, i, 1);
+        }
+    }
+}
+
 /* Lists all containers, inspects the new and changed ones, and removes the missing ones. */
 static void refresh_list(struct reader *reader)
 {
@@ -351,7 +401,9 @@ static void refresh_list(struct reader *reader)
     json_t *list = request_json(reader, "", "json?all=true", &code);
     json_array_foreach(list, i, item) {
         const char *id = hm_json_text_at(item, "Id");
-        const char *state = hm_json_text_at(item, "State");
+        /* Podman 6 lists a stopping container with the State "running". */
+        bool is_stopping = strcmp(hm_json_text_at(item, "Status"), "Stopping") == 0;
+        const char *state = is_stopping ? "stopping" : hm_json_text_at(item, "State");
         struct hm_container *container = find_container(reader, id);
         if (!container && hm_container_is_labelled(json_object_get(item, "Labels"))) {
             container = hm_alloc(1, sizeof *container);
@@ -368,6 +420,7 @@ static void refresh_list(struct reader *reader)
         snprintf(container->listed, sizeof container->listed, "%s", state);
         container->listed_at = now;
         if (strcmp(state, "stopping") == 0) { /* Podman would block until the stop finishes */
+            container->is_stop_requested = true;
             reader->probe_at = 0;
         } else if (is_changed) {
             if (container->inspections_due > 0) {
@@ -376,11 +429,8 @@ static void refresh_list(struct reader *reader)
             inspect_container(reader, container);
         }
     }
-    for (i = reader->count; i-- > 0 && json_is_array(list);) {
-        if (reader->items[i]->listed_at != now) {
-            hm_container_free(reader->items[i]);
-            HM_REMOVE(reader->items, reader->count, i, 1);
-        }
+    if (json_is_array(list)) {
+        remove_missing(reader, now);
     }
     reader->is_complete |= json_is_array(list);
     reader->probe_ms = START_MS / 2;

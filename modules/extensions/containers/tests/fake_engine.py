@@ -41,7 +41,7 @@ class Engine(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
 
     def change(self, name, what, **state):
         self.containers[name.ljust(64, "_")]["State"].update(state)
-        self.emit_event(what, name)
+        self.emit_event(what, name, **({"exitCode": str(state.get("ExitCode", 0))} if what == "die" else {}))
 
     def remove(self, name):
         self.emit_event("destroy", name)
@@ -92,7 +92,8 @@ class Calls(http.server.BaseHTTPRequestHandler):
         engine.requests.add(path)
         found = engine.containers.get(path.split("/")[2])
         if path == "/containers/json":
-            answer = [{"Id": key, "Names": [one["Name"]], "State": one["State"]["Status"], "Labels": one["Config"]["Labels"]}
+            answer = [{"Id": key, "Names": [one["Name"]], "State": one["State"]["Status"], "Labels": one["Config"]["Labels"],
+                       "Status": one["State"].get("ListedStatus", "Up")}
                       for key, one in list(engine.containers.items())]
         else:
             answer = found or {"message": "No such container"}

@@ -105,6 +105,54 @@ TEST(a_list_of_containers_replaces_the_last_one)
     fixture_fini(&ctx);
 }
 
+/* Announces the container, reports its crash, and then omits it. */
+static void crash_and_remove(struct hm_module_ctx *ctx, struct hm_container_service item)
+{
+    struct hm_containers list = {.services = &item, .services_count = 1};
+    send_list(ctx, &list);
+    item.service.health = HM_CONTAINER_HEALTH_CRASHED;
+    send_list(ctx, &list);
+    send_list(ctx, &(struct hm_containers){});
+}
+
+TEST(a_crashed_container_stays_closed_for_a_day_or_until_it_is_replaced)
+{
+    struct hm_module_ctx ctx;
+    struct hm_label checks[2];
+    struct hm_address at[2];
+    struct hm_container_service items[] = {container("a", &checks[0], &at[0], "0.0.0.0", 81),
+                                           container("b", &checks[1], &at[1], "0.0.0.0", 82)};
+    start(&ctx, NEEDED);
+    crash_and_remove(&ctx, items[0]);
+    announce(&ctx, "api", 90);
+    expect_services(&ctx, "shop:81 x, api:90");
+    withdraw(&ctx, "api", 90);
+    crash_and_remove(&ctx, items[1]);
+    expect_services(&ctx, "shop:82 x");
+    announce(&ctx, "shop", 82);
+    expect_services(&ctx, "shop:82");
+    withdraw(&ctx, "shop", 82);
+    crash_and_remove(&ctx, items[0]);
+    withdraw(&ctx, "shop", 0);
+    expect_services(&ctx, "");
+
+    /* The successor starts before the crashed container is removed. */
+    items[0].service.health = HM_CONTAINER_HEALTH_CRASHED;
+    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 1});
+    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 2});
+    send_list(&ctx, &(struct hm_containers){.services = &items[1], .services_count = 1});
+    expect_services(&ctx, "shop:82 +");
+
+    crash_and_remove(&ctx, items[1]);
+    ctx.now += 24 * 3600 * 1000 - 1000;
+    ctx.module->tick(&ctx, ctx.now);
+    expect_services(&ctx, "shop:82 x");
+    ctx.now += 1000;
+    ctx.module->tick(&ctx, ctx.now);
+    expect_services(&ctx, "");
+    fixture_fini(&ctx);
+}
+
 TEST(a_container_with_a_removed_tag_is_not_announced)
 {
     struct hm_module_ctx ctx;

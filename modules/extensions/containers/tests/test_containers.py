@@ -224,6 +224,51 @@ def test_a_paused_container_and_a_stop_that_never_ends_are_outages():
         until("the drain ends with the process", lambda: list_states() == [("closed", False, "unhealthy")])
 
 
+def test_podman_drains_for_a_stop_but_not_for_a_signal():
+    ports = free_ports(2)
+    with machine() as (_, node, engine):
+        for number, port in enumerate(ports):
+            engine.run(f"shop-{number}", port, {"hivemind": "shop"})
+        until("both are served", lambda: list(services(node).values()) == ["served"] * 2)
+        engine.emit_event("kill", "shop-0")
+        engine.change("shop-1", "update", ListedStatus="Stopping")
+        until("the stop drains", lambda: services(node)[ports[1]].startswith("draining"))
+        assert services(node)[ports[0]] == "served"
+
+
+def test_only_a_crashed_container_outlasts_its_removal():
+    ends = {"crashed": (1, {}), "killed-for-memory": (137, {}), "finished": (0, {}), "interrupted": (130, {}), "terminated": (143, {}),
+            "stopped": (1, {"signal": "15"}), "removed-by-force": (137, {"signal": "9"})}
+
+    def list_conditions():
+        return {one["service"]: one["condition"] for one in node.json("services") or ()}
+
+    with machine() as (cluster, node, engine):
+        for name, port in zip(ends, free_ports(len(ends))):
+            engine.run(name, port, {"hivemind": name})
+        until("all are served", lambda: list_conditions() == dict.fromkeys(ends, "healthy"))
+        for name, (code, attributes) in ends.items():
+            if attributes:
+                engine.emit_event("kill", name, **attributes)
+            engine.emit_event("die", name, exitCode=str(code))
+        engine.change("finished", "pause", Status="paused")
+        until("the reader has the events", lambda: list_conditions()["finished"] == "closed")
+        for name in ends:
+            engine.containers.pop(name.ljust(64, "_"))
+        engine.publish("container", "destroy", "", {})
+        crashes = {"crashed": "closed", "killed-for-memory": "closed"}
+        until("only the crashes remain", lambda: list_conditions() == crashes)
+        assert "has crashed" in node.json("services", "crashed")[0]["reason"]
+
+        assert node.stop() == 0
+        until("the node is healthy", node.start().is_healthy)
+        with reader(cluster, node, engine.server_address):
+            engine.run("successor", free_ports(1)[0], {"hivemind": "crashed"})
+            until("a successor ends one crash", lambda: [one["condition"] for one in node.json("services")] == ["healthy", "closed"])
+            assert node.cli("withdraw", "killed-for-memory").returncode == 0
+            assert list_conditions() == {"crashed": "healthy"}
+
+
 def test_a_grpc_check_uses_the_published_port():
     port, inner = free_ports(2)
     with machine() as (_, node, engine), grpc_peers.Server() as server:
