@@ -35,6 +35,8 @@ class Committed:
     failure_events: dict = dataclasses.field(default_factory=dict, compare=False)  # site: the event in which it was last lost
     last_hosts: dict = dataclasses.field(default_factory=dict)  # site: the host that last made it reserved
     last_announcers: dict = dataclasses.field(default_factory=dict, compare=False)  # site: its instances on that host
+    # host: its last instances, and the owners of the sites that have existed since its failure
+    missing_hosts: dict = dataclasses.field(default_factory=dict, compare=False)
 
     def all_instances(self):
         return [instance for instances in self.instances.values() for instance in instances]
@@ -48,6 +50,10 @@ class Committed:
     def redirect_target(self, site):
         declaration = self.declared.get(site)
         return declaration.name if declaration and site in declaration.redirects else None
+
+    def failed_instances_of(self, site):
+        return [instance for instances, owners in self.missing_hosts.values() for instance in instances
+                if owners.get(site) == self.owners[site] == instance.service and self.serves(instance, site)]
 
     def absent_services(self):
         return self.deployed - {instance.service for instance in self.all_instances()}
@@ -96,6 +102,7 @@ class Committed:
     def update_host(self, host, instances, undrained):
         """Replaces all registrations of a host, which may be joining."""
         previous = self.instances.get(host)
+        self.missing_hosts.pop(host, None)
         self.replace_instances(host, instances, undrained, "deregistered")
         self.inherit_failures(host)
         self.end_failure(host, {instance.service for instance in instances})
@@ -105,6 +112,7 @@ class Committed:
 
     def fail_host(self, host):
         instances = self.instances[host]
+        self.missing_hosts[host] = instances, dict(self.owners)
         culprits = {service: self.failed_before_standby(service) or host for service in SERVICES}
         self.replace_instances(host, [], [], "failed")
         del self.instances[host]
@@ -127,6 +135,7 @@ class Committed:
         """`name` is a host or a service."""
         self.departures = [departure for departure in self.departures if departure.instance.service != name]
         self.end_failure(name, SERVICES)
+        self.missing_hosts.pop(name, None)
         self.deployed -= self.absent_services() & {name}
         self.lost = {lost: host for lost, host in self.lost.items() if name not in (lost, host, self.owners.get(lost))}
 
@@ -225,6 +234,9 @@ class Committed:
     # ---- ownership ----
 
     def grant_sites(self, instances):
+        for _, owners in self.missing_hosts.values():
+            for site in owners.keys() - self.owners.keys():
+                del owners[site]
         for instance in instances:
             self.lost.pop(instance.service, None)
             for site in self.undeclared(self.claims_of(instance)):

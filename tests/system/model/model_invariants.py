@@ -324,7 +324,8 @@ def check_export(run):
 
 def check_refusal(run):
     """A refused command names the option that overrides the refusal, and leaves the declarations as they were."""
-    ensure("--force" in command_output(run), f"the refusal does not name --force: {command_output(run)}")
+    option = "--all" if run.step.verb == "undrain" else "--force"
+    ensure(option in command_output(run), f"the refusal does not name {option}: {command_output(run)}")
     compare("site export after a refusal", sorted(map(normalize, run.cluster.export_sites())),
             sorted(set(map(normalize, run.previous_router.declared.values()))))
 

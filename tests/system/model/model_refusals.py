@@ -4,6 +4,7 @@ import typing
 
 from model_balancing import Pool
 from model_names import DOMAINS, GUEST, INTERNET, LOGIN_SERVICE, OFFICE, WILDCARD, domain_of, matching_sites
+from model_reports import cause_of, list_routes, losses
 from model_routing import (Router, backend_path, canonical_spelling, find_entry, find_option, find_redirect, find_route, find_service,
                            find_guards, guarding_routes, has_prefix, is_closed_by_guards, is_on_allowlists, needed_logins, route_allowlists)
 from model_rules import NOBODY, Registration, get_option, login_of
@@ -12,7 +13,8 @@ from model_rules import NOBODY, Registration, get_option, login_of
 ADDRESSES = (OFFICE, GUEST, "10.0.0.1", INTERNET, "198.51.100.1")
 # One page below each prefix that the test uses, also after `strip`.
 PAGES = ("/page", "/admin/page", "/admin/help/page", "/help/page", "/v1/page", "/v1/admin/page")
-STOPPED = ("draining", "closed")  # conditions of instances
+STOPPED = ("draining", "closed", "unlisted")  # results of describe_instance()
+SPLIT_CAUSES = ("split_excludes", "site_unlisted")
 
 
 class Way(typing.NamedTuple):
@@ -64,7 +66,9 @@ def omits_login(old, new):
 
 
 def describe_instance(state, instance):
-    """Returns the condition of an instance, or "never open" if it takes clients although its default check has never passed."""
+    """Returns the condition of an instance, "unlisted", or "never open" if it takes clients although its default check has never passed."""
+    if not Pool(state, instance.service).is_listed(instance):
+        return "unlisted"
     condition = state.condition(instance)
     return "never open" if condition == "healthy" and instance.is_checked and instance.key not in state.passed else condition
 
@@ -147,6 +151,14 @@ def is_announcement_refused(before, after, instance):
     """Only the replacement of a registration is refused, and only for a declared site or route."""
     is_replacement = instance.origin == "command" and instance.key in before.registrations
     return is_replacement and any(site in after.committed.declared for site, _ in emptied_entries(before, after, needs_login_service=False))
+
+
+def is_refused_for_split(before, after, service):
+    """Whether a working service, site or route becomes unavailable because of the split ("Commands that take a site down" in
+    availability.md)."""
+    subjects = [(site, cause) for _, site, cause in losses(before, after, [service]) if not site or site in before.committed.owners]
+    subjects += [(site, cause_of(after, service, site)) for site, route in list_routes(before) if route.target == service]
+    return any(cause in SPLIT_CAUSES and cause_of(before, service, site) == "none" for site, cause in subjects)
 
 
 def find_way(state, site, path):

@@ -47,8 +47,11 @@ def cause_of(state, service, site=None):
 
 
 def problem_cause(state, service, site=None):
-    """A drain silences an outage only if it has removed the last undrained instance."""
+    """A drain silences an outage only if it has removed the last undrained instance. A canary silences no failure of a host."""
     cause = cause_of(state, service, site)
+    if cause == "site_unlisted":
+        is_lost = site in state.committed.lost or any(map(Pool(state, service).is_listed, state.committed.failed_instances_of(site)))
+        return "host_failed" if is_lost else cause
     manners = {departure.manner for departure in state.committed.last_departures(service, site)}
     if cause != "drained" or not manners:
         return cause

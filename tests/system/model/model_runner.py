@@ -10,11 +10,11 @@ import time
 import model_exemptions as exemptions
 import model_invariants as invariants
 from cluster import until
-from model_balancing import Pool, is_split_accepted
+from model_balancing import is_split_accepted
 from model_cluster import LiveCluster
 from model_names import CLIENTS, DOMAINS, INTRUDER, PANEL, ROUTED_PATHS, SHOP, UPLOAD_BYTES
 from model_refusals import permitted_refusals
-from model_reports import critical_problems, losses, unreachable_services
+from model_reports import critical_problems, unreachable_services
 from model_routing import Request, Router
 from model_rules import get_option
 from model_state import State
@@ -51,14 +51,10 @@ def list_requests(router):
     return requests
 
 
-def will_become_healthy(step, before, after):
-    """Whether `undrain` or `announce --wait-healthy` ends before its timeout."""
-    instances = after.select(step.actor, *step.words)
-    if step.verb == "undrain":
-        return all(after.condition(instance) == "healthy" for instance in instances)
-    instance, = instances
-    has_caused_outage = not Pool(after, instance.service).is_listed(instance) and losses(before, after, [instance.service])
-    return after.condition(instance) == "healthy" and not has_caused_outage
+def will_become_healthy(step, after):
+    """Whether `undrain` or `announce --wait-healthy` ends before its timeout. The undrain of a machine skips the drains by name."""
+    return all(after.condition(instance) == "healthy" for instance in after.select(step.actor, *step.words)
+               if step.words or instance.key not in after.drained)
 
 
 def permitted_exit_codes(step, before, after):
@@ -68,9 +64,9 @@ def permitted_exit_codes(step, before, after):
         return set(map(int, permitted_refusals(before, after, step.words[0], step.declaration())))
     if step.verb == "split" and not step.options.clear:
         return {0} if is_split_accepted(before, step.words[0], step.shares(), step.options.force) else {1}
-    if step.options.wait_healthy and not will_become_healthy(step, before, after):
+    if step.options.wait_healthy and not will_become_healthy(step, after):
         return {1}
-    if step.verb == "undrain" and not will_become_healthy(step, before, after):
+    if step.verb == "undrain" and not will_become_healthy(step, after):
         return {0, 1, 5}
     if step.verb == "announce" and step.words[0] == INTRUDER:
         return {1}
@@ -223,7 +219,7 @@ class Run:
         if step.is_command:
             self.exit_codes = permitted_exit_codes(step, self.previous_router.state, self.state)
             is_waiting = step.verb == "undrain" or step.options.wait_healthy
-            times_out = is_waiting and not will_become_healthy(step, self.previous_router.state, self.state)
+            times_out = is_waiting and not will_become_healthy(step, self.state)
             self.result = self.cluster.run_command(step, "1s" if times_out else "20s")
             self.check(invariants.AFTER_COMMAND)
             if step.is_refused:

@@ -120,7 +120,7 @@ class Operator(stateful.RuleBasedStateMachine):
         self.lines.append(line)
         self.situations |= situations_of(before, self.state, step)
         self.request_broken_pages()
-        if step.is_refused and step.verb == "announce" and self.choose((True, False)):
+        if step.is_refused and step.verb in ("announce", "drain", "withdraw") and self.choose((True, False)):
             self.add(f"{line} --force")
 
     def request_broken_pages(self):
@@ -456,6 +456,7 @@ class Operator(stateful.RuleBasedStateMachine):
                 *(f"{host}: application {port} working" for (host, port), fault in state.applications.items()
                   if fault != "working" and host in running),
                 *(f"{host}: hivemind undrain" for host in running if host in state.drained_hosts),
+                *(f"{host}: hivemind undrain --all" for host in running if any(key[0] == host for key in state.drained)),
                 *(f"{host}: hivemind undrain {service} {port}" for host, service, port in sorted(state.drained) if host in running)]
 
     @precondition(repairs)

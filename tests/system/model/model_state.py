@@ -25,6 +25,7 @@ class State:
         self.drained = set()  # keys
         self.undraining = set()  # the keys of the undrained instances that have not passed a check yet
         self.drained_hosts = set()
+        self.crashed = set()  # the keys of the instances whose containers have crashed and were removed
         self.committed = Committed({host: [] for host in FIRST_HOSTS})
         self.backup = None
 
@@ -45,6 +46,8 @@ class State:
 
     def passes_check(self, instance):
         application = self.applications[instance.endpoint]
+        if instance.key in self.crashed:
+            return False
         if not instance.is_checked:
             return True
         return application == "working" if instance.check == "/health" else application != "stopped"
@@ -53,7 +56,8 @@ class State:
         return instance.key in self.drained or instance.host in self.drained_hosts
 
     def is_displaced(self, instance):
-        return any(other.origin == "container" and self.ports.has_lost_port_to(instance, other) for other in self.registrations.values())
+        return any(other.origin == "container" and other.key not in self.crashed and self.ports.has_lost_port_to(instance, other)
+                   for other in self.registrations.values())
 
     def has_taken_port(self, instance):
         return any(self.ports.has_lost_port_to(other, instance) for other in self.registrations.values())
@@ -62,7 +66,7 @@ class State:
         has_passed = instance.key in self.passed
         if self.is_drained(instance):
             return "draining"
-        if self.is_displaced(instance):
+        if self.is_displaced(instance) or instance.key in self.crashed:
             return "closed"
         if instance.key in self.undraining:
             return "waiting" if instance.has_active_check else "closed"
@@ -90,14 +94,21 @@ class State:
     # ---- registrations ----
 
     def announce(self, instance):
+        if instance.key not in self.registrations.keys() - self.crashed:
+            for old in self.select(instance.host, instance.service):
+                if old.key in self.crashed:
+                    self.delete(old)
         previous = self.registrations.get(instance.key)
         if not instance.is_checked:
             self.passed.discard(instance.key)
         elif previous and instance.has_active_check and not previous.has_active_check:
             self.passed.add(instance.key)  # an instance that is in use does not wait for its first check
         self.registrations[instance.key] = instance
-        self.ports.announce(instance, self.select(instance.host))
+        self.announce_port(instance)
         self.publish(instance.host)
+
+    def announce_port(self, instance):
+        self.ports.announce(instance, [other for other in self.select(instance.host) if other.key not in self.crashed])
 
     def publish(self, host, committed=None):
         instances = self.select(host)
@@ -120,8 +131,14 @@ class State:
 
     def expire(self, instance):
         """The step announces the instance a last time."""
-        self.ports.announce(instance, self.select(instance.host))
+        self.announce_port(instance)
         self.lose(instance)
+
+    def crash_container(self, instance):
+        """The instance stays closed until the host gets a new instance of the service."""
+        self.delete(instance)
+        self.registrations[instance.key] = instance
+        self.crashed.add(instance.key)
 
     def stop_container(self, instance):
         """The stop signal drains the instance, but that drain ends with the container."""
@@ -135,6 +152,7 @@ class State:
         """A drain outlasts its instance, and applies to the next instance on the same port."""
         del self.registrations[instance.key]
         self.ports.delete(instance)
+        self.crashed.discard(instance.key)
         self.passed.discard(instance.key)
         self.undraining.discard(instance.key)
 
@@ -149,14 +167,17 @@ class State:
         self.undraining -= {instance.key for instance in self.select(host, service, port)}
         self.publish(host)
 
-    def undrain(self, host, service=None, port=None):
-        for instance in self.select(host, service, port):
-            if self.is_drained(instance) and (instance.has_active_check or instance.key in self.passed):
-                self.undraining.add(instance.key)
-            self.drained.discard(instance.key)
-        if not service:
+    def undrain(self, host, service=None, port=None, ends_all=False):
+        """A drain by name outlasts the drain of the machine."""
+        drained = list(filter(self.is_drained, self.select(host, service, port)))
+        if service:
+            self.drained -= {instance.key for instance in drained}
+        else:
             self.drained_hosts.discard(host)
+        if ends_all:
             self.end_instance_drains(host)
+        self.undraining |= {instance.key for instance in drained
+                            if not self.is_drained(instance) and (instance.has_active_check or instance.key in self.passed)}
         self.publish(host)
 
     # ---- hosts and the control plane ----
@@ -166,7 +187,7 @@ class State:
             if instance.has_active_check:
                 self.passed.discard(instance.key)
             self.undraining.discard(instance.key)
-            if instance.ttl:
+            if instance.ttl or instance.key in self.crashed:
                 self.delete(instance)
         self.hosts[host] = "down"
         self.committed.fail_host(host)

@@ -29,7 +29,7 @@ import shlex
 import model_exemptions as exemptions
 from model_balancing import is_split_accepted
 from model_names import CONSUL_HOSTS, INTRUDER
-from model_refusals import has_alias_without_login, has_conflicting_aliases, is_announcement_refused
+from model_refusals import has_alias_without_login, has_conflicting_aliases, is_announcement_refused, is_refused_for_split
 from model_rules import PUBLIC, Declaration, Registration, Route
 
 # The options of `announce` that affect neither routing nor access.
@@ -41,7 +41,7 @@ ANNOUNCE_OPTIONS = {
     "--wait-healthy": FLAG, "--check": {"default": ""}, "--address": {"default": ""}, "--ttl": {"default": ""},
     "--weight": {"type": int, "default": 1}, "--sticky": {"nargs": "?", "const": ""}, "--format": {},
 }
-OTHER_OPTIONS = {"--clear": FLAG, "--allow": REPEATED, "--redirect": REPEATED, "--route": REPEATED, "--option": REPEATED,
+OTHER_OPTIONS = {"--all": FLAG, "--clear": FLAG, "--allow": REPEATED, "--redirect": REPEATED, "--route": REPEATED, "--option": REPEATED,
                  "--prune": {}}
 
 
@@ -155,6 +155,8 @@ def apply_announcement(state, step):
         state.announce(instance._replace(vhosts=()))
         return
     previous = state.registrations.get(instance.key)
+    if instance.key in state.crashed and instance.origin != "consul":
+        previous = None
     require(not previous or "container" not in (previous.origin, instance.origin), "a container needs a port of its own")
     require(instance.origin == "command" or instance.has_active_check, "the model knows only the node's own checks")
     if instance.origin == "consul":
@@ -173,8 +175,32 @@ def apply_announcement(state, step):
     after = copy.deepcopy(state)
     after.announce(instance)
     step.is_refused = not step.options.force and is_announcement_refused(state, after, instance)
+    if previous and not step.options.force:
+        # The command does not know the result of a new check.
+        forecast = copy.deepcopy(state)
+        forecast.registrations[instance.key] = previous._replace(tags=instance.tags, vhosts=instance.vhosts, internal=instance.internal)
+        forecast.publish(instance.host)
+        step.is_refused |= is_refused_for_split(state, forecast, instance.service)
     if not step.is_refused:
         state.announce(instance)
+
+
+def apply_removal(state, step, remove):
+    """`remove` drains or withdraws the step's instances in a state."""
+    if step.words and not step.options.force:
+        after = copy.deepcopy(state)
+        remove(after)
+        step.is_refused = is_refused_for_split(state, after, step.words[0])
+    if not step.is_refused:
+        remove(state)
+
+
+def apply_undrain(state, step):
+    host = step.actor
+    has_named_drain = any(instance.key in state.drained for instance in state.select(host))
+    step.is_refused = not (step.words or step.options.all) and host not in state.drained_hosts and has_named_drain
+    if not step.is_refused:
+        state.undrain(host, *step.words, ends_all=step.options.all)
 
 
 def check_host_step(state, step):
@@ -185,7 +211,9 @@ def check_host_step(state, step):
         return
     instances = state.select(host, *step.words)
     require(instances, "the instance is not registered")
-    require(all((instance.origin == "container") == step.verb.startswith("container-") for instance in instances),
+    require(step.verb == "withdraw" or not any(instance.key in state.crashed for instance in instances), "the container is gone")
+    require(all((instance.origin == "container") == step.verb.startswith("container-") for instance in instances
+                if instance.key not in state.crashed),
             "the engine manages exactly the containers")
     require(step.verb != "expire" or instances[0].ttl, "the instance has no TTL")
     require(step.verb not in ("drain", "undrain") or host not in state.drained_hosts, "the whole host is drained")
@@ -198,11 +226,11 @@ def apply_host_step(state, step):
      "consul-register": lambda: apply_announcement(state, step),
      "container-run": lambda: apply_announcement(state, step),
      "container-stop": lambda: state.stop_container(*state.select(host, *step.words)),
-     "container-crash": lambda: state.lose(*state.select(host, *step.words)),
+     "container-crash": lambda: state.crash_container(*state.select(host, *step.words)),
      "expire": lambda: state.expire(*state.select(host, *step.words)),
-     "withdraw": lambda: state.withdraw(state.select(host, *step.words)),
-     "drain": lambda: state.drain(host, *step.words),
-     "undrain": lambda: state.undrain(host, *step.words),
+     "withdraw": lambda: apply_removal(state, step, lambda one: one.withdraw(one.select(host, *step.words))),
+     "drain": lambda: apply_removal(state, step, lambda one: one.drain(host, *step.words)),
+     "undrain": lambda: apply_undrain(state, step),
      "application": lambda: state.set_application(host, *step.words),
      "crash": lambda: state.fail(host),
      "shut-down": lambda: state.fail(host),
