@@ -6,6 +6,7 @@ import http.client
 import http.server
 import itertools
 import pathlib
+import re
 import socket
 import threading
 
@@ -237,9 +238,13 @@ def test_a_request_waits_after_five_instances_have_refused_it(machine):
     ports = free_ports(6)
     for port in ports:
         announce(service.node, service.name, port, "--vhost", service.host, "--check=none")
-    waits = service.proxy.count_waits()
+
+    def count_attempts():
+        metrics = service.proxy.get("hivemind.localhost", Accept="text/plain")
+        return sum(map(int, re.findall(rf'^hivemind_nginx_requests_total{{service="{service.name}",.*}} (\d+)', metrics, re.M)))
+
     with concurrent.futures.ThreadPoolExecutor() as pool:
         response = pool.submit(service.send, "GET")
-        until("the request waits or has ended", lambda: response.done() or service.proxy.count_waits() > waits)
+        until("the request has tried each instance, or has ended", lambda: response.done() or count_attempts() >= len(ports))
         announce(service.node, service.name, start_application("late"), "--vhost", service.host, "--check=none")
         assert response.result() == (200, None, b"late /")
