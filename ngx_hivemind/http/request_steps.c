@@ -21,6 +21,7 @@
 #include "ngx_hivemind/http/steps/private_name.h"
 #include "ngx_hivemind/http/steps/redirect.h"
 #include "ngx_hivemind/http/steps/redirect_target.h"
+#include "ngx_hivemind/http/steps/response_buffering.h"
 #include "ngx_hivemind/http/steps/response_framing.h"
 #include "ngx_hivemind/http/steps/response_headers.h"
 #include "ngx_hivemind/http/steps/response_protocols.h"
@@ -77,6 +78,7 @@ static ngx_int_t (*const upstream_steps[])(struct ngx_http_hivemind_upstream_req
 /* 3. The headers of the response, also if no upstream has produced the response. */
 static ngx_int_t (*const response_steps[])(ngx_http_request_t *r) = {
     ngx_http_hivemind_adapt_response,        /* response_protocols.c: HTTP/2, server-sent events */
+    ngx_http_hivemind_control_buffering,     /* response_buffering.c: streams, temporary files */
     ngx_http_hivemind_set_site_headers,      /* response_headers.c */
     ngx_http_hivemind_exclude_shared_caches, /* shared_caches.c */
 };

@@ -5,6 +5,7 @@
 #include "ngx_hivemind/common/attempts.h"
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/site_request.h"
+#include "ngx_hivemind/http/temp_files.h"
 #include "ngx_hivemind/http/timeouts.h"
 #include "ngx_hivemind/http/upstream_conf.h"
 
@@ -44,6 +45,11 @@ struct ngx_http_hivemind_upstream_request {
     /* The handlers of the proxy module that steps/response_framing.c wraps. */
     ngx_int_t (*process_header)(ngx_http_request_t *r);
     ngx_int_t (*reinit_request)(ngx_http_request_t *r);
+    /* The handlers that steps/response_buffering.c wraps. `filter_input` is NULL with a cache. */
+    ngx_int_t (*begin_body)(void *data);
+    ngx_event_pipe_input_filter_pt filter_input;
+    ngx_event_pipe_output_filter_pt filter_output;
+    struct ngx_http_hivemind_disk_room disk_room;
 };
 
 /* Returns the state of a request that enters the upstream, allocated from the request's pool.

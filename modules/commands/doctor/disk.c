@@ -1,4 +1,5 @@
 /* Checks of the file system with the data directory: space, write access, and latency. */
+#include "core/base/disk_reserve.h"
 #include "core/io/os/directory_listing.h"
 #include "modules/commands/doctor/checks.h"
 
@@ -9,7 +10,6 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
-#define LOW_SPACE_BYTES (64u << 20)
 #define NO_SPACE_BYTES  (2u << 20)
 #define FREED_BYTES_MIN (16u << 20) /* least amount that a proposed command must free */
 #define SLOW_US         100000u
@@ -117,7 +117,7 @@ void hm_check_disk_space(struct hm_doctor *doctor)
     uint64_t left = (uint64_t)about.f_bavail * about.f_frsize;
     uint64_t all = (uint64_t)about.f_blocks * about.f_frsize;
     find_mount(path, mount);
-    if (left < NO_SPACE_BYTES || (left < LOW_SPACE_BYTES && left < all / 100)) {
+    if (left < NO_SPACE_BYTES || (left < HM_DISK_RESERVE_BYTES && left < all / 100)) {
         hm_doctor_problem(doctor, "the disk that holds %s is full: %s has %llu KiB left", path,
                           mount, (unsigned long long)left / 1024);
         fix_space(doctor, path, mount);

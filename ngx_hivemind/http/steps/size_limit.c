@@ -5,6 +5,7 @@
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/reasons.h"
 #include "ngx_hivemind/http/steps/name.h"
+#include "ngx_hivemind/http/temp_files.h"
 
 /* Returns true, and logs an error, if `size` bytes exceed the limit of the site or the location. */
 static bool exceeds_limit(const ngx_http_request_t *r, const struct hm_site *site, off_t size)
@@ -42,35 +43,40 @@ ngx_int_t ngx_http_hivemind_limit_body(struct ngx_http_hivemind_site_request *re
     return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_BODY_TOO_LARGE);
 }
 
-/* Applies the limit to the received part of a body. `site` may be NULL. Returns NGX_OK, or an HTTP
- * status after it has dropped the body and stopped reading. */
-static ngx_int_t limit_chunks(ngx_http_request_t *r, const struct hm_site *site)
+/* Drops a body that nginx has begun to read, stops reading, and returns the HTTP status. */
+static ngx_int_t drop_body(ngx_http_request_t *r, enum ngx_hivemind_reason reason)
 {
-    /* HTTP/1 counts the bytes in the first field, and the later versions in the second field. */
-    off_t size = ngx_max(r->headers_in.content_length_n, r->request_body->received);
-    if (!exceeds_limit(r, site, size)) {
-        return NGX_OK;
-    }
     /* The page of `error_page` gets no part of the body, so that no limit refuses that page too. */
     r->headers_in.content_length_n = ngx_min(r->headers_in.content_length_n, 0);
     r->request_body->bufs = NULL;
     /* While it sends that page, nginx would otherwise accept the rest, and proxy the request. */
     r->read_event_handler = ngx_http_block_reading;
     r->lingering_close = 1;
-    return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_BODY_TOO_LARGE);
+    /* The connection can linger for long, and other uploads need the space. */
+    ngx_temp_file_t *saved = r->request_body->temp_file;
+    if (saved) {
+        ngx_pool_run_cleanup_file(r->pool, saved->file.fd);
+        r->request_body->temp_file = nullptr;
+    }
+    return ngx_http_hivemind_refuse(r, reason);
 }
 
 static ngx_http_request_body_filter_pt next_body_filter;
 
-static ngx_int_t filter_request_body(ngx_http_request_t *r, ngx_chain_t *chunks)
+static ngx_int_t filter_request_body(ngx_http_request_t *r, ngx_chain_t *part)
 {
-    if (r->headers_in.chunked) { /* for every HTTP version, this means an unknown length */
-        ngx_int_t status = limit_chunks(r, ngx_http_hivemind_find_request_site(r));
-        if (status != NGX_OK) {
-            return status;
-        }
+    /* HTTP/1 counts chunks in the first field, and the later versions in the second field. */
+    const off_t size = ngx_max(r->headers_in.content_length_n, r->request_body->received);
+    /* For every HTTP version, `chunked` means an unknown length. */
+    if (r->headers_in.chunked && exceeds_limit(r, ngx_http_hivemind_find_request_site(r), size)) {
+        return drop_body(r, NGX_HIVEMIND_BODY_TOO_LARGE);
     }
-    return next_body_filter(r, chunks);
+    const ngx_http_core_srv_conf_t *server = ngx_http_get_module_srv_conf(r, ngx_http_core_module);
+    if (ngx_http_hivemind_get_server_settings(server)->uses_cluster &&
+        !ngx_http_hivemind_has_room_for_body(r, size, part)) {
+        return drop_body(r, NGX_HIVEMIND_DISK_FULL);
+    }
+    return next_body_filter(r, part);
 }
 
 void ngx_http_hivemind_add_size_filter(void)

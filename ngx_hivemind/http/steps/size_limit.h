@@ -18,8 +18,8 @@ static inline bool ngx_http_hivemind_has_body(const ngx_http_request_t *r)
 /* The step that applies the limit of the site, or else the limit of the location, to the
  * Content-Length of a main request. */
 ngx_int_t ngx_http_hivemind_limit_body(struct ngx_http_hivemind_site_request *request);
-/* Installs the filter that applies the same limit to a body of unknown length. Call after the
- * configuration is parsed. */
+/* Installs the filter that applies the same limit to a body of unknown length, and refuses a body
+ * that does not fit on the disk. Call after the configuration is parsed. */
 void ngx_http_hivemind_add_size_filter(void);
 
 #pragma GCC visibility pop
