@@ -1,4 +1,5 @@
-"""The backends of the random traffic. They usually respond correctly, but also stall, reset connections and send garbage."""
+"""The backends of the random traffic. They usually respond correctly, but also stall, reset connections, and send garbage
+or a body where HTTP allows none."""
 
 import asyncio
 import contextlib
@@ -7,8 +8,8 @@ import time
 
 from cluster import free_ports
 from random_protocols import (ACK, CONNECTION_ERRORS, DATA, EMPTY_GRPC_MESSAGE, END_STREAM, EXTERNAL_NAMES, GOAWAY, HEADERS, HTTP2_PREFACE,
-                              PATHS, PING, RST_STREAM, SETTINGS, ZONE, encode_chunked, encode_frame, encode_head, encode_headers, read_frame,
-                              reset_connection, skip_body)
+                              MARK, PATHS, PING, RST_STREAM, SETTINGS, ZONE, encode_chunked, encode_frame, encode_head, encode_headers, read_frame,
+                              read_body, reset_connection)
 
 SUCCESSES = ["ok", "ok", "ok", "chunked", "large", "until_close", "204"]
 FAULTS = ["slow", "hang", "reset", "close", "half_head", "half_body", "garbage", "early", "503", "404", "401", "redirect", "events"]
@@ -69,7 +70,7 @@ class HttpBackend(Backend):
             await asyncio.sleep(max(0, self.frozen_until - time.monotonic()))
             behavior = "ok" if b" /health " in head else self.dice.choice(FAULTS if self.dice.chance(0.15) else SUCCESSES)
             if behavior != "early":
-                await skip_body(reader, head)
+                await read_body(reader, head)
             await self.dice.pause({"slow": 0.7, "hang": 4}.get(behavior, 0))
             if behavior == "reset":
                 reset_connection(writer)
@@ -79,7 +80,7 @@ class HttpBackend(Backend):
                 writer.write(WEBSOCKET_ACCEPTED)
                 await super().serve(reader, writer)
                 return
-            response = self.make_response(head, behavior)
+            response, surplus = self.make_response(head, behavior)
             writer.write({"half_head": response[:30], "half_body": response[:-10], "garbage": self.dice.randbytes(40)}.get(behavior, response))
             await writer.drain()
             if behavior in LAST_ON_CONNECTION:
@@ -87,6 +88,10 @@ class HttpBackend(Backend):
                 if behavior != "until_close" and self.dice.chance(0.5):
                     reset_connection(writer)
                 return
+            if surplus:
+                self.counts["forbidden bodies"] += 1
+                await self.dice.pause(0.5)
+                writer.write(surplus)
 
     def choose_status(self, behavior):
         return behavior if behavior.isdigit() else "200"
@@ -102,21 +107,31 @@ class HttpBackend(Backend):
         return fields
 
     def make_response(self, head, behavior):
+        """Returns the response, and the forbidden body that follows later."""
         status, fields = self.choose_status(behavior), self.choose_fields(behavior)
-        body = b"x" * 200_000 if behavior == "large" else PAGE
+        mark = b"".join(MARK.findall(head)[:1])
+        fields.append(("X-Mark", mark.decode()))
+        body, surplus = mark + (b"x" * 200_000 if behavior == "large" else PAGE), b""
+        if behavior in ("large", "chunked", "until_close") and self.dice.chance(0.05):
+            body += bytes(5_000_000)  # the module limits a temporary file from 1 MiB on
         part = re.search(rb"\nRange: bytes=(\d+)-(\d+)", head)
         if part and b" /slice" in head and status == "200":
             first, last = int(part[1]), int(part[2])
             status, body = "206", b"x" * (last - first + 1)
             fields.append(("Content-Range", f"bytes {first}-{last}/65536"))
         if status == "204" or head.startswith(b"HEAD"):
+            # The next request of an NTLM handshake keeps its connection, and would get the body.
+            if self.dice.chance(0.5) and b"\nAuthorization: " not in head:
+                lookalike = encode_head("HTTP/1.1 200 OK", [("Content-Length", len(mark))]) + mark
+                surplus = self.dice.choice([b"", mark, lookalike])
+                fields.append(("Content-Length", len(surplus or body)))
             body = b""
         elif behavior == "chunked":
             fields.append(("Transfer-Encoding", "chunked"))
             body = encode_chunked(body)
         elif behavior not in ("events", "until_close"):
             fields.append(("Content-Length", len(body)))
-        return encode_head(f"HTTP/1.1 {status} Status", fields) + body
+        return encode_head(f"HTTP/1.1 {status} Status", fields) + body, surplus
 
 
 class LoginBackend(HttpBackend):

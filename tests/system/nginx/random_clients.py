@@ -1,4 +1,4 @@
-"""The clients of the random traffic. They abort at any stage, and accept any response."""
+"""The clients of the random traffic. They abort at any stage, and check only that a response has no other request's mark."""
 
 import asyncio
 import contextlib
@@ -8,9 +8,9 @@ import ssl
 import struct
 import time
 
-from random_protocols import (CONNECTION_ERRORS, DATA, EMPTY_GRPC_MESSAGE, END_STREAM, HEADERS, HTTP2_PREFACE, NAMES, PATHS, RST_STREAM,
-                              SETTINGS, WINDOW_UPDATE, ZONE, encode_chunked, encode_frame, encode_head, encode_headers, read_frame,
-                              reset_connection, skip_body)
+from random_protocols import (CONNECTION_ERRORS, DATA, EMPTY_GRPC_MESSAGE, END_STREAM, HEADERS, HTTP2_PREFACE, MARK, NAMES, PATHS,
+                              RST_STREAM, SETTINGS, WINDOW_UPDATE, ZONE, encode_chunked, encode_frame, encode_head, encode_headers, read_frame,
+                              read_body, reset_connection)
 
 QUERIES = ["", "", "?tag=v1", "?tag=v2", *(f"?service={name}" for name in ("app", "tls", "flaky", "frozen", "unknown"))]
 # The headers that the module parses, and fragments of their syntax.
@@ -19,6 +19,7 @@ PARSED_HEADERS = ["Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forward
 FRAGMENTS = [*'/,;="\\[]:.?#% \xff', "//", "..", "%2f", "%2e", "%5c", "%25", "%0a", "for=", "host=", "proto=", "https", "::1", "127.0.0.1",
              "api", "secure", f"wiki.{ZONE}", "s=", "0123456789abcdef", "NTLM", "h2c", "text/html", "hivemind;round=", "1e999", "a" * 300,
              "%ff" * 900]
+METHODS_WITH_BODY = ("POST", "PUT")
 CANCEL = struct.pack(">I", 8)  # an error code of HTTP/2
 
 
@@ -70,7 +71,14 @@ class Client:
         fields = [field for field in common if self.dice.chance(0.5)] + [field for field in rare if self.dice.chance(0.08)]
         # nginx stores headers in blocks of 20.
         fields += [(f"X-{number}", "x") for number in range(choose([0, 0, 0, 18, 19, 45]))]
-        return choose(["GET"] * 5 + ["POST", "POST", "HEAD"]), choose(PATHS) + choose(QUERIES), fields
+        fields.append(("X-Mark", f"mark={self.dice.getrandbits(64):016x};"))
+        return choose(["GET"] * 5 + ["POST", "POST", "PUT", "HEAD"]), choose(PATHS) + choose(QUERIES), fields
+
+    def check_marks(self, name, request, response):
+        """`request` is the head of the request, or its mark. A cache shares its responses."""
+        if not name.startswith("cached."):
+            for mark in MARK.findall(response):
+                self.counts["own marks" if mark in request else "foreign marks"] += 1
 
     def make_http1_request(self, name, is_websocket):
         method, target, fields = self.choose_request()
@@ -78,8 +86,8 @@ class Client:
         if is_websocket:
             method = "GET"
             fields += [("Upgrade", "websocket"), ("Connection", "upgrade")]
-        elif method == "POST":
-            body = b"x" * self.dice.choice([0, 5, 3000, 70_000])
+        elif method in METHODS_WITH_BODY:
+            body = b"x" * self.dice.choice([3_000_000, 7_000_000] if self.dice.chance(0.05) else [0, 5, 3000, 70_000])
             if body and self.dice.chance(0.5):
                 fields.append(("Transfer-Encoding", "chunked"))
                 body = encode_chunked(body)
@@ -100,12 +108,16 @@ class Client:
                     return
                 writer.write(request)
                 head = await reader.readuntil(b"\r\n\r\n")
+                request_head = request[:request.index(b"\r\n\r\n")]
+                self.check_marks(name, request_head, head)
                 self.cookies = self.cookies[-20:] + re.findall(r"Set-Cookie: (\w+=\w{16})", head.decode("latin-1"))
                 if head.startswith(b"HTTP/1.1 101"):
                     await self.exchange_data(reader, writer, "WebSocket echoes")
                     return
-                if not request.startswith(b"HEAD"):
-                    await skip_body(reader, head)
+                if not request.startswith(b"HEAD") and not head.startswith(b"HTTP/1.1 204"):
+                    if self.dice.chance(0.1):  # nginx buffers a large response meanwhile
+                        await self.dice.pause(0.5)
+                    self.check_marks(name, request_head, await read_body(reader, head))
                 if b"Connection: close" in head:
                     return
 
@@ -135,8 +147,8 @@ class Client:
     async def send_http2_request(self, writer, stream, name, request):
         method, target, fields = request
         fields = [(":method", method), (":scheme", "https"), (":path", target), (":authority", name), *fields]
-        writer.write(encode_headers(stream, fields, is_last=method != "POST"))
-        if method == "POST":
+        writer.write(encode_headers(stream, fields, is_last=method not in METHODS_WITH_BODY))
+        if method in METHODS_WITH_BODY:
             writer.write(encode_frame(DATA, 0, stream, bytes(self.dice.choice([5, 3000]))))
             if self.dice.chance(0.2):
                 await self.dice.pause(0.1)
@@ -147,10 +159,13 @@ class Client:
         async with self.connect("tls", HTTP2_CONTEXT, name) as (reader, writer):
             writer.write(HTTP2_PREFACE + encode_frame(SETTINGS, 0, 0) + encode_frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 24)))
             streams = list(range(1, 2 * self.dice.randint(1, 12), 2))
-            for stream in streams:
-                await self.send_http2_request(writer, stream, name, choose_request())
+            requests = {stream: choose_request() for stream in streams}
+            for stream, request in requests.items():
+                await self.send_http2_request(writer, stream, name, request)
             while streams:
-                kind, flags, stream, _ = await asyncio.wait_for(read_frame(reader), 1.5)
+                kind, flags, stream, payload = await asyncio.wait_for(read_frame(reader), 1.5)
+                if kind == DATA:
+                    self.check_marks(name, dict(requests[stream][2]).get("X-Mark", "").encode(), payload)
                 has_ended = kind == RST_STREAM or (kind in (HEADERS, DATA) and flags & END_STREAM)
                 if has_ended and stream in streams:
                     streams.remove(stream)

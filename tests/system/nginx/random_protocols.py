@@ -18,6 +18,9 @@ PATHS = ["/", "/a", "/api/a", "/api/b", "/api//a", "/secure/a", "/upload", "/qui
 # The exceptions that a broken connection or a corrupt message causes.
 CONNECTION_ERRORS = (OSError, EOFError, asyncio.TimeoutError, asyncio.LimitOverrunError, ValueError)
 
+# Each request has a random mark, which the backend repeats in the headers and in the body of its response.
+MARK = re.compile(rb"mark=[0-9a-f]{16};")
+
 HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 6, 7, 8
 END_STREAM, ACK, END_HEADERS = 1, 1, 4
@@ -52,13 +55,15 @@ def encode_chunked(body):
     return b"%x\r\n%s\r\n0\r\n\r\n" % (len(body), body)
 
 
-async def skip_body(reader, head):
+async def read_body(reader, head):
     if length := re.search(rb"(?i)\ncontent-length: (\d+)", head):
-        await reader.readexactly(int(length[1]))
-    elif re.search(rb"(?i)\ntransfer-encoding: chunked", head):
+        return await reader.readexactly(int(length[1]))
+    chunks = []
+    if re.search(rb"(?i)\ntransfer-encoding: chunked", head):
         while size := int(await reader.readline(), 16):
-            await reader.readexactly(size + 2)
+            chunks.append((await reader.readexactly(size + 2))[:-2])
         await reader.readline()
+    return b"".join(chunks)
 
 
 def encode_frame(kind, flags, stream, payload=b""):

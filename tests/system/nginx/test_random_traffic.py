@@ -1,5 +1,6 @@
 """Sends random traffic through the generated nginx configuration, while instances, sites, certificates and nginx's processes
-change. The responses are not checked. The test fails if nginx crashes, writes a sanitizer report, or logs an alert.
+change. The temporary files have a small disk. The test fails if a client gets a part of another request's response, or if nginx
+crashes, writes a sanitizer report, or logs an alert.
 
 $HIVEMIND_TRAFFIC_SEED and $HIVEMIND_TRAFFIC_SECONDS override the defaults. The seed determines the choices of each client,
 backend and change. These actors run concurrently, so a seed does not reproduce a run exactly.
@@ -10,11 +11,13 @@ Two configurations are omitted, because nginx 1.22.1 also fails with them withou
 import asyncio
 import collections
 import concurrent.futures
+import contextlib
 import logging
 import os
 import random
 import re
 import ssl
+import subprocess
 import time
 
 import pytest
@@ -26,12 +29,12 @@ from random_clients import CLIENT_COUNTS, Client
 from random_protocols import NAMES, ZONE, Dice
 from site_cluster import GeneratedProxy
 
-pytestmark = [pytest.mark.plain, pytest.mark.slow, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module"),
-              pytest.mark.namespaces("net")]
+pytestmark = [pytest.mark.plain, pytest.mark.slow, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module", "mounts"),
+              pytest.mark.namespaces("net", "mount")]
 
 # Servers that combine the module with other features of nginx.
 HTTP = """
-log_format outcome '$server_protocol $status $hivemind_service';
+log_format outcome '$server_protocol $status $hivemind_service $hivemind_reason';
 access_log %(dir)s/access outcome;
 proxy_cache_path %(dir)s/cache keys_zone=pages:1m max_size=20m inactive=30s;
 upstream named { hivemind service=$arg_service wait=1s close=failing close=unresponsive sticky=named websocket_timeout=1s; keepalive 4; }
@@ -91,7 +94,8 @@ stream {
 """
 # Without one of these events, the traffic has missed a part of the module.
 REQUIRED_EVENTS = ["HTTP/1.1 successes", "HTTP/2.0 successes", "gRPC successes", "WebSocket echoes", "TCP responses", "UDP responses",
-                   "login checks", "client aborts", "malformed requests", "backend outages", "reloads", "site apply", "https add"]
+                   "login checks", "client aborts", "malformed requests", "backend outages", "reloads", "site apply", "https add",
+                   "own marks", "forbidden bodies", "disk_full", "no_status_line"]
 ALERT = re.compile(r"\[(alert|emerg)\](?!.*exited on signal 9$)|exited with (fatal )?code [1-9]")
 
 
@@ -101,6 +105,15 @@ def tune_asyncio(monkeypatch):
     monkeypatch.setattr(logging.getLogger("asyncio"), "disabled", True)
     monkeypatch.setattr("asyncio.sslproto.SSLProtocol.max_size", 32768, raising=False)
     monkeypatch.setattr("asyncio.selector_events._SelectorTransport.max_size", 32768, raising=False)
+
+
+@contextlib.contextmanager
+def mount_small_disk(directory):
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=8m", "none", directory], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "--lazy", directory], check=True)
 
 
 def configure_proxy(proxy):
@@ -138,6 +151,8 @@ def count_requests(access_log, counts):
     with access_log.open(errors="replace") as lines:
         for line in lines:
             counts["logged requests"] += 1
+            if reason := re.search(r" (disk_full|no_status_line)$", line):
+                counts[reason[1]] += 1
             if success := re.match(r"(HTTP/1.1|HTTP/2.0) 200 (\w+)", line):
                 counts["gRPC successes" if success[2] == "orders" else f"{success[1]} successes"] += 1
 
@@ -150,7 +165,7 @@ def check_traffic(default_seed, default_seconds):
         port, = free_ports(1)
         node = cluster.add("c1", port, "control, host", "control: {bootstrap: true}\n").start()
         until("the node is ready", node.is_healthy)
-        with GeneratedProxy(cluster, "c1-nginx", port) as proxy:
+        with GeneratedProxy(cluster, "c1-nginx", port) as proxy, mount_small_disk(proxy.dir / "t"):
             configure_proxy(proxy)
             counts = asyncio.run(generate_traffic(node, proxy, Dice(seed), seconds))
             until("nginx still responds", lambda: proxy.get("hivemind.localhost").startswith("200"))
@@ -158,6 +173,7 @@ def check_traffic(default_seed, default_seconds):
         with (proxy.dir / "log").open(errors="replace") as lines:
             alerts = [line for line in lines if ALERT.search(line)]
     print(*(f"{count:8} {event}" for event, count in sorted(counts.items())), sep="\n")
+    assert not counts["foreign marks"]
     assert not alerts, "".join(alerts[:20])
     assert not [event for event in REQUIRED_EVENTS if not counts[event]]
 
