@@ -171,12 +171,16 @@ const struct hm_http_route hm_http_get_sites = {
     .help = "list all sites, as `hivemind site list` does. `source` is declared, announced, lost "
             "(with its hosts), or reserved (after a withdrawal). `rules_from` is the declared name "
             "or wildcard whose rules apply, or is empty. The `clients` of a route are those that "
-            "nginx admits after it has combined all allowlists",
+            "nginx admits after it has combined all allowlists. For a name without rules, `allow` "
+            "has the clients that the guards of its service admit to /, and `guards` has the "
+            "`prefix` and `clients` of each other guard. `private_name` is true if the name also "
+            "refuses public peers",
     .handle = get_sites,
     .example = "$URL/sites",
     .answer =
         "[{" EXAMPLE_RULES(", \"clients\": [\"any\"]") ", \"redirects_to\": \"\", "
                                                        "\"rules_from\": \"shop.corp.internal\", "
+                                                       "\"guards\": [], \"private_name\": false, "
                                                        "\"source\": \"declared\"}]",
     .varying = "service",
 };

@@ -1,6 +1,5 @@
 /* `hivemind site`: applies, exports, lists and deletes declared sites. */
 #include "core/base/utf8.h"
-#include "core/conf/networks.h"
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
 #include "core/programs/hivemind/framework/reviews.h"
@@ -312,16 +311,12 @@ static void add_guard_row(struct hm_cli *cli, const struct hm_name_rules *rules,
 }
 
 /* Returns false, and adds no row, unless the name is undeclared and its service has guards. */
-static bool add_guard_rows(struct hm_cli *cli, const struct hm_site_inventory *inventory,
+static bool add_guard_rows(struct hm_cli *cli, const json_t *all_guards,
                            const struct hm_name_rules *rules, const char *backend,
                            bool shows_options)
 {
-    HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, clients);
-    if (rules->source.size == 0 && rules->site.service.size) {
-        hm_site_inventory_write_guards(inventory, &rules->site.service, &text);
-    }
-    struct hm_bytes guards = hm_buf_view(&text);
+    struct hm_bytes guards = hm_name_rules_guards(rules, all_guards);
     if (guards.size == 0) {
         return false;
     }
@@ -338,7 +333,7 @@ static bool add_guard_rows(struct hm_cli *cli, const struct hm_site_inventory *i
 
 /* Returns true if the rows show guards. */
 static bool add_rows(struct hm_cli *cli, const struct hm_site_inventory *inventory,
-                     const struct hm_listed_site *entry, bool shows_options)
+                     const json_t *guards, const struct hm_listed_site *entry, bool shows_options)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, backend);
@@ -352,7 +347,7 @@ static bool add_rows(struct hm_cli *cli, const struct hm_site_inventory *invento
         hm_buf_printf(&backend, "%s%s", site->service.size ? site->service.text : "-",
                       is_reserved ? " (reserved)" : "");
     }
-    if (add_guard_rows(cli, inventory, &rules, hm_buf_text(&backend), shows_options)) {
+    if (add_guard_rows(cli, guards, &rules, hm_buf_text(&backend), shows_options)) {
         return true;
     }
     add_row(cli, &rules, hm_bytes_of_text(""), hm_buf_text(&backend));
@@ -401,8 +396,8 @@ static bool refuses_public_peers(const struct hm_site_inventory *inventory,
                                  const struct hm_listed_site *entry)
 {
     HM_LOCAL(hm_arena, arena);
-    return hm_networks_is_private_name(entry->site.name) &&
-           hm_site_inventory_rules(inventory, entry, &arena).source.size == 0;
+    const struct hm_name_rules rules = hm_site_inventory_rules(inventory, entry, &arena);
+    return hm_name_rules_refuse_public_peers(&rules);
 }
 
 static void explain_private_names(const struct hm_site_inventory *inventory)
@@ -440,9 +435,10 @@ static int run_list(struct hm_cli *cli)
     bool shows_options =
         HM_FIND(inventory->entries, inventory->count, entry, hm_site_has_options(&entry->site));
     hm_cli_table(cli, shows_options ? all_headings : headings);
+    json_auto_t *guards = hm_site_inventory_list_guards(inventory);
     bool shows_guards = false;
     HM_EACH(inventory->entries, inventory->count, entry) {
-        shows_guards |= add_rows(cli, inventory, entry, shows_options);
+        shows_guards |= add_rows(cli, inventory, guards, entry, shows_options);
     }
     explain_private_names(inventory);
     if (shows_guards) {

@@ -167,6 +167,9 @@ static void prepare_change(struct hm_site_operation *operation)
 static void use_inventory(struct hm_site_operation *operation)
 {
     switch (operation->verb) {
+    case HM_SITE_VERB_READ:
+        operation->step = HM_SITE_STEP_DONE;
+        break;
     case HM_SITE_VERB_LIST:
         operation->result = hm_site_inventory_to_json(&operation->inventory);
         operation->step = HM_SITE_STEP_DONE;

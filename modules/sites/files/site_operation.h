@@ -5,6 +5,7 @@
 #include "modules/sites/files/site_plan.h"
 
 enum hm_site_verb {
+    HM_SITE_VERB_READ, /* only fills `inventory` */
     HM_SITE_VERB_LIST,
     HM_SITE_VERB_EXPORT,
     HM_SITE_VERB_APPLY,
@@ -46,10 +47,10 @@ struct hm_site_operation {
     /* The response that the HTTP API documents, without the warnings. From HM_SITE_STEP_COMMIT on,
      * the object describes the plan. An export fills `file` instead. */
     json_t *result;
-    json_t *warnings; /* an array of sentences */
+    json_t *warnings;                   /* an array of sentences */
+    struct hm_site_inventory inventory; /* complete after a read or a list */
 
     /* Private: */
-    struct hm_site_inventory inventory;
     struct hm_site_plan plan;
     struct hm_buf body;
 };
