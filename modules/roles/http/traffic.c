@@ -27,11 +27,11 @@ static const struct hm_conf_key keys[] = {
 
 #define EXAMPLE_FIGURES                                                                        \
     "\"requests\": 750, \"errors\": 75, \"requests_per_second\": 12.5, \"error_ratio\": 0.1, " \
-    "\"mean_response_ms\": 12.5, \"failing\": true"
+    "\"mean_response_ms\": 12.5, \"failing\": true, \"high_error_ratio\": true"
 #define EXAMPLE_SERVICE                                                                  \
     "\"service\": \"web\", " EXAMPLE_FIGURES                                             \
     ", \"unserved\": 0, \"instances_with_errors\": 1, \"versions\": [{\"tag\": \"v2\", " \
-    "\"share\": 100, " EXAMPLE_FIGURES "}]"
+    "\"share\": 100, " EXAMPLE_FIGURES "}], \"rollback\": []"
 #define EXAMPLE_COVERAGE                                                               \
     "\"omitted\": 0, \"complete\": true, \"overflow\": false, \"nginx\": [{\"node\": " \
     "\"edge-nginx\", \"state\": \"ok\", \"window_ms\": 60000}]"
@@ -49,7 +49,10 @@ const struct hm_http_route hm_http_get_traffic = {
         "found "
         "no working instance, and `omitted` the services beyond the limit. `instances_with_errors` "
         "counts "
-        "the instances that failed at least 5% of the attempts of an nginx. The `state` of an "
+        "the instances that failed at least 5% of the attempts of an nginx. `high_error_ratio` is "
+        "true from 5% of errors, even with too few errors for `failing`. `rollback` has the "
+        "arguments of `hivemind split` that end the traffic of the failing versions. The `state` "
+        "of an "
         "nginx is `ok`, `starting`, `unreachable` or `failed`. "
         "`complete` is false if a state is not `ok`, or if `overflow` reports too many services or "
         "instances to count",

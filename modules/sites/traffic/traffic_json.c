@@ -1,6 +1,7 @@
 #include "modules/sites/traffic/traffic_json.h"
 
 #include "core/service/traffic_split.h"
+#include "modules/sites/traffic/rollback.h"
 
 #include <hivemind/records.h>
 
@@ -156,6 +157,8 @@ static json_t *add_figures(const struct hm_traffic_sum *sum, json_t *out)
     json_object_set_new(out, "mean_response_ms",
                         make_quotient(counts->first_byte_ms, counts->requests - counts->unserved));
     json_object_set_new(out, "failing", json_boolean(sum->level == HM_ERRORS_FAILING));
+    json_object_set_new(out, "high_error_ratio",
+                        json_boolean(hm_traffic_has_high_error_ratio(counts)));
     return out;
 }
 
@@ -176,6 +179,7 @@ static json_t *describe_service(struct listing *listing, const struct hm_name *s
     json_object_set_new(out, "unserved", make_count(sum, sum->row.counts.unserved));
     json_object_set_new(out, "instances_with_errors", make_count(sum, sum->instances_with_errors));
     json_object_set_new(out, "versions", versions);
+    json_object_set_new(out, "rollback", hm_rollback_propose(versions));
     return out;
 }
 
