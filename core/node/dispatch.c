@@ -336,7 +336,8 @@ static void forward_to_role(struct hm_node *node, const struct hm_request *reque
         hm_incoming_answer_status(
             node, request->token, HM_UNREACHABLE,
             hm_text_is(hm_name_bytes(&recipient.role), HM_NGINX_ROLE)
-                ? "no member has the %s role, which this command requires: install %s and "
+                ? "no member has the %s role, which this command requires: start %s. If the "
+                  "cluster never had nginx, install it with "
                   "its Hivemind module (see `hivemind help install`), then run `sudo hivemind init`"
                 : "no member has the %s role, which this command requires: add the role to a "
                   "machine with `sudo hivemind role add %s`",
