@@ -105,7 +105,7 @@ LAYERS = {
     "modules/roles/host/health_checks/run_checks.c": BELOW_CLI + [CLI, "modules/roles/host/health_checks/check_run.h"],
     "modules/roles/http": FOUNDATION + IO + [ABI, "core/conf", "core/private_api/host_services.h", OUTPUT, MODULE_LOADER, CLI + "/problems",
                                              "core/private_api/notice_calls.h", "dns_processor/protocol/messages.h",
-                                             "modules/sites/files"],
+                                             "ngx_hivemind/protocol/requests.h", "modules/sites/files"],
     "modules/roles/names": [ABI, "core/name_registry", CLI, "modules/modules.h"],
     "modules/roles/store": [ABI],
     "modules/extensions/consul": FOUNDATION + IO + [ABI, "core/conf", "core/state", OUTPUT, "modules/roles/http"],

@@ -1,5 +1,5 @@
-/* The list of sites for the HTTP API and the web UI. The list comes from the routing table, so it
- * shows the rules that nginx enforces. */
+/* The list of sites for the HTTP API. The list comes from the routing table, so it shows the rules
+ * that nginx enforces. */
 #pragma once
 
 #include "ngx_hivemind/routing/table.h"

@@ -1,25 +1,27 @@
 /* GET /ui/services: the instances of all services, or of the services that changed, in the compact
  * format of the web UI.
  *
- * `services` has one array for each service: the name, and then three values for each instance:
+ * `services` has one array for each service: the name, three values for each instance, and the
+ * severity of the service (severity.h). The values of an instance are:
  *
- *     "IP HOST", PORT, "WEIGHT HEALTH SERVED CONDITION RANK AVAILABILITY CAUSE SITES SPLIT\nREASON"
+ *     "IP HOST", PORT, "WEIGHT SEVERITY WORKS FAILS_CHECK SPLIT\nREASON"
  *
- * HEALTH is a value of instance_view.health, and SERVED is 0 or 1. The next four words are as in
- * GET /services. SITES is the number of the instance's sites that are unavailable, and SPLIT has
- * the arguments of `hivemind split`, if any. Each of the two texts is sent only once. Later
- * occurrences are replaced by a number, which counts the earlier distinct texts.
+ * WORKS is 1 if the instance makes its service available, and FAILS_CHECK is 1 if GET
+ * /services/NAME/checks can have its result. SPLIT has the arguments of `hivemind split`, if any.
+ * Each of the two texts is sent only once. Later occurrences are replaced by a number, which counts
+ * the earlier distinct texts.
  */
 #include "core/programs/hivemind/output/show.h"
-#include "core/service/availability_text.h"
 #include "modules/roles/http/api.h"
 #include "modules/roles/http/route_table.h"
+#include "modules/roles/http/severity.h"
 
 struct page_services {
     struct hm_instances_page_query filter;
     bool is_update; /* only the services in `filter` are listed */
     uint64_t version;
     struct hm_name open_service; /* the service whose array is open; empty: none */
+    enum hm_severity severity;   /* of that service, by its instances so far */
 };
 
 /* Prints a text, or its number if it was printed before. `numbers` maps the texts to their numbers.
@@ -44,18 +46,37 @@ static void print_instance(struct hm_http_listing *listing, const struct hm_inst
     print_text(&listing->printer, listing->object, text);
     hm_json_printer_add_item(&listing->printer, hm_json_number(instance->addr.port));
     hm_buf_clear(text);
-    size_t unavailable_count = HM_SUM(instance->sites, instance->sites_count, site,
-                                      site->verdict == HM_VERDICT_UNAVAILABLE);
-    hm_buf_printf(text, "%u %u %d %s %s %s %s %zu ", instance->weight / HM_SHOW_WEIGHT_UNIT,
-                  instance->health, instance->served, hm_condition_name(instance->condition),
-                  hm_rank_name(instance->rank), hm_verdict_name(instance->verdict),
-                  hm_cause_name(instance->cause), unavailable_count);
+    bool works = instance->served && instance->rank != HM_RANK_NONE &&
+                 hm_condition_is_working(hm_instance_facts_of_view(instance).condition);
+    bool fails_check = !instance->passing && instance->health != HM_HEALTH_PASSING;
+    hm_buf_printf(text, "%u %s %d %d ", instance->weight / HM_SHOW_WEIGHT_UNIT,
+                  hm_severity_name(hm_severity_of_instance(instance)), works, fails_check);
     struct hm_split split;
     (void)hm_split_read(instance->split, &split, NULL);
     hm_split_describe(&split, text);
     hm_put_u8(text, '\n');
     hm_buf_append(text, instance->reason.data, instance->reason.size);
     print_text(&listing->printer, listing->object, text);
+}
+
+/* Returns the severity of a service, as far as one of its instances shows. */
+static enum hm_severity judge_service(const struct hm_instance_view *instance)
+{
+    if (instance->verdict != HM_VERDICT_AVAILABLE) {
+        return hm_severity_of_verdict(instance->verdict, instance->cause);
+    }
+    bool is_degraded = hm_severity_of_instance(instance) >= HM_SEVERITY_WARNING ||
+                       HM_FIND(instance->sites, instance->sites_count, site,
+                               site->verdict == HM_VERDICT_UNAVAILABLE);
+    return is_degraded ? HM_SEVERITY_WARNING : HM_SEVERITY_OK;
+}
+
+static void end_service(const struct page_services *services, struct hm_json_printer *printer)
+{
+    if (services->open_service.size) {
+        hm_json_printer_add_item(printer, json_string(hm_severity_name(services->severity)));
+        hm_json_printer_close(printer, ']');
+    }
 }
 
 /* Prints the keys before the services, unless that was done. */
@@ -81,9 +102,7 @@ static void begin_response(const struct page_services *services, struct hm_json_
 static void end_response(const struct page_services *services, struct hm_json_printer *printer)
 {
     begin_response(services, printer);
-    if (services->open_service.size) {
-        hm_json_printer_close(printer, ']');
-    }
+    end_service(services, printer);
     hm_json_printer_close(printer, ']');
     hm_json_printer_close(printer, '}');
 }
@@ -99,13 +118,16 @@ static void add_page(struct hm_http_call *call, const struct hm_instances_reply 
             continue; /* only a faulty node sends such an instance */
         }
         if (!hm_name_equal_nocase(&services->open_service, &instance->service)) {
-            if (services->open_service.size) {
-                hm_json_printer_close(printer, ']');
-            }
+            end_service(services, printer);
+            services->severity = HM_SEVERITY_OK;
             services->open_service = instance->service;
             hm_json_printer_begin_item(printer, NULL);
             hm_json_printer_open(printer, '[');
             hm_json_printer_add_item(printer, hm_json_name(&instance->service));
+        }
+        enum hm_severity severity = judge_service(instance);
+        if (severity > services->severity) {
+            services->severity = severity;
         }
         print_instance(call->listing, instance, &text);
     }

@@ -517,6 +517,9 @@ static bool check_preconditions(struct hm_http_call *call, const struct hm_http_
 static bool admit_request(struct hm_http_call *call, struct hm_http_target *target)
 {
     const char *text = call->request->target;
+    if (strncmp(text, "/?", 2) == 0) {
+        text = "/"; /* chat and mail programs add parameters to a link to the web UI */
+    }
     const struct hm_http_extension *extension = hm_http_extension_for(call->api, text);
     struct hm_http_target_syntax syntax =
         extension ? extension->syntax_of(text) : (struct hm_http_target_syntax){0};

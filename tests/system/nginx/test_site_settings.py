@@ -531,7 +531,7 @@ def test_an_error_page_does_not_turn_a_failed_auth_request_into_success():
 
 @pytest.mark.namespaces("net")
 def test_site_list_matches_the_reference():
-    """GET /nginx/sites and /nginx/certificates, which the web UI displays, return what the API reference shows."""
+    """GET /nginx/sites and /nginx/certificates return what the API reference shows."""
     with Sites() as sites:
         cluster = sites.control.cluster
         port, api = free_ports(2)

@@ -15,8 +15,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define REBOOT_MS 600000u /* a node that was shut down gets this long to return */
-
 struct report {
     struct hm_problem_list list;
     struct hm_cluster_survey *survey;
@@ -180,7 +178,7 @@ static bool is_nginx_of_failed_machine(const struct report *report, const struct
 static void report_absent_node(struct report *report, const struct hm_departure *node)
 {
     const char *name = node->name.text;
-    if (node->reason == HM_REMOVAL_STOPPED && report->now_ms < node->time_ms + REBOOT_MS) {
+    if (hm_failed_node_may_be_rebooting(node, report->now_ms)) {
         hm_problem_list_add(&report->list, HM_PROBLEM_NODE_STOPPED, name, "node %s was shut down",
                             name);
         hm_problem_set_detail(&report->list, "it stopped gracefully at %s, and may be rebooting",
@@ -241,8 +239,10 @@ static void check_roles(struct report *report)
             if (hm_departure_has_role(node, hooks->role)) {
                 hm_problem_list_add(&report->list, HM_PROBLEM_ROLE_DOWN, hooks->role,
                                     "no node with role %s is running", hooks->role);
-                hm_problem_set_detail(&report->list, "%s, because node %s %s", outage,
-                                      node->name.text, describe_outage(node));
+                hm_problem_set_detail(&report->list, "%s, because node %s %s. Start %s again",
+                                      outage, node->name.text, describe_outage(node),
+                                      strcmp(hooks->role, HM_NGINX_ROLE) == 0 ? "nginx"
+                                                                              : "the node");
                 hm_problem_set_command(&report->list, &node->name, "hivemind doctor");
                 hm_problem_list_track(&report->list, "role", "%s", hooks->role);
                 break;

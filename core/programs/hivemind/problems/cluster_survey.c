@@ -9,6 +9,8 @@
 
 #include <hivemind/sites.h>
 
+#include <string.h>
+
 #define ROLE_TIMEOUT_MS 2000u
 
 bool hm_cluster_survey_lacks_quorum(const struct hm_cluster_survey *survey)
@@ -25,6 +27,11 @@ bool hm_cluster_survey_has_role(const struct hm_cluster_survey *survey, const ch
 {
     return HM_FIND(survey->members.members, survey->members.members_count, view,
                    hm_member_has_role(&view->member, role)) != NULL;
+}
+
+bool hm_member_view_is_alive(const struct hm_member_view *view)
+{
+    return view->state.size && memmem(view->state.data, view->state.size, "alive", strlen("alive"));
 }
 
 /* ---- queries ---- */

@@ -4,6 +4,8 @@
 #include "core/state/membership/departures.h"
 #include "core/state/view/members.h"
 
+#define REBOOT_MS 600000u /* a node that was shut down gets this long to return */
+
 struct new_member {
     const struct hm_member *member; /* NULL: the member has replaced another node already */
     uint64_t admitted;              /* log index */
@@ -72,7 +74,8 @@ size_t hm_failed_nodes_list(struct hm_cluster_survey *survey, uint64_t now_ms,
             continue;
         }
         const struct hm_failed_node node = {departure,
-                                            read_config(departure->config, &survey->arena)};
+                                            read_config(departure->config, &survey->arena),
+                                            departure->reason == HM_REMOVAL_STOPPED};
         struct new_member *replacement =
             HM_FIND(candidates, listing->members_count, candidate, can_replace(candidate, &node));
         if (replacement) {
@@ -82,4 +85,9 @@ size_t hm_failed_nodes_list(struct hm_cluster_survey *survey, uint64_t now_ms,
         }
     }
     return count;
+}
+
+bool hm_failed_node_may_be_rebooting(const struct hm_departure *node, uint64_t now_ms)
+{
+    return node->reason == HM_REMOVAL_STOPPED && now_ms < node->time_ms + REBOOT_MS;
 }

@@ -1,6 +1,4 @@
-/* Functions that create and update elements, and that format values. */
-
-/* ---- document ---- */
+/* Functions that create and update elements. */
 
 const $ = id => document.getElementById(id);
 
@@ -40,90 +38,18 @@ function fill(parent, items, keyOf, create, show) {
     parent.rowsByKey = rows;
 }
 
-/* State has a colour and a shape. Rings of points in a square from -1 to 1, filled even-odd, on the map and in lists. */
-const hexagon = r => [0, 60, 120, 180, 240, 300].map(a => [r * Math.sin(a * Math.PI / 180), -r * Math.cos(a * Math.PI / 180)]);
-const SHAPES = {
-    ok: [hexagon(1)],
-    rest: [hexagon(1), hexagon(.52)],
-    doubt: [[[0, -1], [1, .8], [-1, .8]]],
-    bad: [[[-.95, -.5], [-.5, -.95], [0, -.45], [.5, -.95], [.95, -.5], [.45, 0], [.95, .5], [.5, .95], [0, .45], [-.5, .95], [-.95, .5], [-.45, 0]]],
-};
-const WORST = ["bad", "doubt", "rest", "ok"];
-const rank = state => WORST.indexOf(state);
-
-function mark(state, title = "") {
-    const space = "http://www.w3.org/2000/svg";
-    const svg = document.createElementNS(space, "svg");
-    const path = document.createElementNS(space, "path");
-    path.setAttribute("d", SHAPES[state].map(ring => "M" + ring.map(p => p.map(n => n.toFixed(2)).join(" ")).join("L") + "Z").join(""));
-    path.setAttribute("fill-rule", "evenodd");
-    svg.setAttribute("viewBox", "-1 -1 2 2");
-    svg.setAttribute("class", `mark ${state}`);
-    if (title) {
-        svg.setAttribute("role", "img");
-        svg.setAttribute("aria-label", title);
-    } else {
-        svg.setAttribute("aria-hidden", "true");
-    }
-    svg.append(path);
-    return svg;
-}
-
 const name = text => make("bdi", {}, text);
 /* A message of the node, in which backticks enclose commands. */
 const prose = text => make("bdi", {}, ...text.split(/`([^`]*)`/).map((part, i) => i % 2 ? make("code", {}, part) : part));
-const shellWord = word => /^[\w=.:\/@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-const plain = parts => parts.map(part => part.textContent ?? part).join("");
-const link = (kind, text) => make("a", {href: `#${kind}=${encodeURIComponent(text)}`}, name(text));
-const sentence = words => words.join(", ").replace(/, ([^,]*)$/, " and $1");
-const count = (n, one, many = one + "s") => `${n.toLocaleString("en")} ${n === 1 ? one : many}`;
 
-/* By text, with numbers in it as numbers: web-2 before web-10. Keys are made once, as there may be 10,000. */
-const sortKey = text => text.toLowerCase().replace(/\d+/g, digits => digits.padStart(9, "0"));
-
-function sortedByKey(list, keyOf) {
-    const keyed = list.map(one => [keyOf(one), one]);
-    return keyed.sort((a, b) => a[0] < b[0] ? -1 : a[0] > b[0] ? 1 : 0).map(one => one[1]);
+/* Replaces the content of an element if `parts` read differently. */
+function setParts(element, ...parts) {
+    fill(element, [parts.map(part => part.outerHTML ?? part).join("")], () => 0, () => make("span"), row => row.replaceChildren(...parts));
 }
 
-const sorted = (list, textOf) => sortedByKey(list, one => sortKey(textOf(one)));
-
-function addTo(map, key, value) {
-    if (map.has(key)) map.get(key).push(value);
-    else map.set(key, [value]);
-}
-
-/* Returns a function that schedules `task`. Calls that arrive before the task starts are merged. After each run, the task
- * pauses for pauseMs(duration of the run), so an expensive task runs rarely. The function returns the promise of the run. */
-function paced(task, pauseMs) {
-    let pause = Promise.resolve();
-    let next = null;
-    return () => {
-        if (next) return next;
-        let start;
-        const run = next = pause.then(() => {
-            next = null;
-            start = performance.now();
-            return task();
-        });
-        pause = run.catch(reportError).then(() => new Promise(resume => setTimeout(resume, pauseMs(performance.now() - start))));
-        return run;
-    };
-}
-
-/* At most a few names, as links; then how many more. */
-function some(kind, names, most = 4) {
-    const parts = names.slice(0, most).flatMap((text, i) => [i ? ", " : "", link(kind, text)]);
-    return names.length > most ? [...parts, ` and ${(names.length - most).toLocaleString("en")} more`] : parts;
-}
-
-function ago(ms) {
-    const s = Math.max(0, Math.round((Date.now() - ms) / 1000));
-    return s < 60 ? `${s} s` : s < 3600 ? `${Math.floor(s / 60)} min` : s < 172800 ? `${Math.floor(s / 3600)} h` : `${Math.floor(s / 86400)} days`;
-}
-
-const clock = ms => new Date(ms).toLocaleTimeString("en-GB");
-const ipOf = addr => addr.replace(/:\d+$/, "").replace(/^\[|\]$/g, "");
+/* A list of terms with their values, without the empty values. */
+const makeFacts = facts => make("dl", {}, ...Object.entries(facts).filter(([, value]) => value).map(([term, value]) =>
+    make("div", {}, make("dt", {}, term), make("dd", {}, typeof value === "string" ? name(value) : value))));
 
 /* ---- commands to copy ---- */
 

@@ -1,7 +1,11 @@
 /* Intervals, and limits on what the page loads and shows. */
 
-const POLL_MS = 2000;         // without an event stream
-const CHECK_MS = 10000;       // with one: suspects and checks change without an event
+const POLL_MS = 2000;         // between two requests for the node's status and for changed services
+const CHECK_MS = 5000;        // for all other lists: suspects and checks change without an event
+const SLOW_MS = 5000;         // a list is outdated if its next response takes longer
+const AGE_MAX_MS = 150000;    // or if it is older, as after standby. A hidden tab may run only once a minute
+const REQUEST_MS = 15000;
+const PAUSE_MAX_MS = 30000;   // after a slow response in a large cluster
 const READ_PAUSE_MS = 500;    // between two requests for the same list
 const DRAW_PAUSE_MS = 200;    // between two updates of the document
 const STREAM_RETRY_MS = 30000;
@@ -14,6 +18,5 @@ const INSTANCES = 200;        // of one service or machine
 const GROUPS_MAX = 24;        // on the map; smaller groups are merged
 const MARKS = 16;             // beside a service, one for each instance; when there are more, for those that are not well
 const NAMED_MAX = 160;        // members with their names on the map; beyond that, cells alone
-const MISSED_MS = 24 * 3600 * 1000; // a machine that failed is missed so long
 const FEW = 15;               // services beside which a column of events would be much longer
 const STREAMS = 4;            // of all tabs: a browser has six connections to a node

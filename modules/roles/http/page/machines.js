@@ -1,9 +1,9 @@
-/* The map of machines, and the details of one machine. */
+/* The map of machines. */
 
 const GROUPS = {
     role: member => member.roles.join(" + ") || "no role",
     network: member => member.addr.startsWith("[") ? member.addr.slice(1).split(":").slice(0, 4).join(":") + "::/64" : member.addr.replace(/\.\d+:\d+$/, ".0/24") || "unknown",
-    service: member => [...new Set(instancesOn(member.name).map(one => one.service))].sort().join(" + ") || member.serves?.join(" + ") || "none",
+    service: member => [...new Set(instancesOn(member.name).map(one => one.service))].sort().join(" + ") || member.gone?.services.join(" + ") || "none",
 };
 let grouping = "role";
 let cells = [];      // {member, x, y}: centres, in order
@@ -12,8 +12,7 @@ let active = -1;     // the cell that has the ring
 
 $("groups").append(make("span", {class: "soft"}, "by"));
 for (const group of Object.keys(GROUPS)) {
-    $("groups").append(make("label", {}, make("input", {type: "radio", name: "group", value: group, ...(group === grouping ? {checked: ""} : {}),
-        onchange: () => { grouping = group; showMap(); }}), group));
+    $("groups").append(make("label", {}, make("input", {type: "radio", name: "group", value: group, onchange: () => navigate({group: group === "role" ? "" : group})}), group));
 }
 
 /* Blocks of one group each, on shelves from left to right: {blocks, height}. */
@@ -44,8 +43,8 @@ function arrange(groups, width, pitch, named, measure) {
 /* Returns [label, members] for the largest groups, and one more group with the remaining members. */
 function groupMembers() {
     const groups = new Map();
-    for (const member of view.members) addTo(groups, GROUPS[grouping](member), member);
-    if (groups.size <= GROUPS_MAX || view.members.length <= NAMED_MAX) return [...groups];
+    for (const member of cluster.members) addTo(groups, GROUPS[grouping](member), member);
+    if (groups.size <= GROUPS_MAX || cluster.members.length <= NAMED_MAX) return [...groups];
     const bySize = [...groups].sort((a, b) => b[1].length - a[1].length);
     const rest = bySize.slice(GROUPS_MAX - 1);
     return [...bySize.slice(0, GROUPS_MAX - 1), [`${rest.length.toLocaleString("en")} other groups:`, rest.flatMap(([, members]) => members)]];
@@ -87,23 +86,26 @@ let drawn = {};
 
 /* Draws the map only if something that it shows has changed. */
 function updateMap() {
-    const signature = `${asked.join(" ")} ${asked.length || grouping === "service" ? catalog.version : ""}`;
-    if (drawn.members !== view.members || drawn.signature !== signature) showMap();
-    drawn = {members: view.members, signature};
+    showFreshness("members", sources.members);
+    grouping = Object.hasOwn(GROUPS, view.group) ? view.group : "role";
+    $("groups").querySelector(`[value=${grouping}]`).checked = true;
+    const signature = [asked, related, grouping, sources.members.isCurrent, asked.length || grouping === "service" ? catalog.version : ""].join();
+    if (drawn.members !== cluster.members || drawn.signature !== signature) showMap();
+    drawn = {members: cluster.members, signature};
 }
 
 function showMap() {
     const canvas = $("map").firstElementChild;
     const width = $("map").clientWidth;
     const pen = canvas.getContext("2d");
-    const style = getComputedStyle(document.documentElement);
+    const style = getComputedStyle($("map"));
     const colour = key => style.getPropertyValue(`--${key}`).trim();
     const font = `13px ${colour("text")}`;
     pen.font = font;
     const measure = text => pen.measureText(text).width + 4;
     const ordered = sorted(groupMembers(), ([label, members]) => grouping === "network" ? label : `${label.includes("control") ? 0 : members.length} ${label}`);
     const title = member => member.name + (member.words.includes("leader") ? " · leader" : "");
-    const named = view.members.length <= NAMED_MAX ? Math.min(width, Math.ceil(Math.max(0, ...view.members.map(one => measure(title(one)))) + 30)) : 0;
+    const named = cluster.members.length <= NAMED_MAX ? Math.min(width, Math.ceil(Math.max(0, ...cluster.members.map(one => measure(title(one)))) + 30)) : 0;
     const limit = Math.max(380, Math.min(620, innerHeight * .68));
     let pitch = 18;
     let plan = arrange(ordered, width, pitch, named, measure);
@@ -118,7 +120,7 @@ function showMap() {
     pen.textBaseline = "middle";
     cellSize = named ? 14 : pitch;
     cells = [];
-    const listed = matching(view.members, memberText);
+    const listed = matching(cluster.members, memberText);
     const found = new Set(asked.length ? listed : []);
     /* Among thousands the few that are not well are larger, and drawn last; the others are pale. */
     const isProminent = state => state === "bad" || state === "doubt";
@@ -159,9 +161,9 @@ function showMap() {
         pen.fillStyle = member.mark === "ok" ? ink : colour(member.mark);
         pen.fillText(title(member), x + 13, y + 1, named - 20);
     }
-    $("members-count").textContent = told(listed, view.members);
+    $("members-count").textContent = formatShare(listed, cluster.members);
     const names = {ok: "alive", rest: "stopped or restarting", doubt: "degraded", bad: "failed"};
-    fill($("legend"), ["ok", "rest", "doubt", "bad"].map(state => ({state, n: view.members.filter(one => one.mark === state).length})).filter(one => one.n || one.state === "ok"),
+    fill($("legend"), ["ok", "rest", "doubt", "bad"].map(state => ({state, n: cluster.members.filter(one => one.mark === state).length})).filter(one => one.n || one.state === "ok"),
         one => one.state, () => make("li"), (row, one) => row.replaceChildren(mark(one.state), `${one.n.toLocaleString("en")} ${names[one.state]}`));
     point(Math.min(active, cells.length - 1), false);
 }
@@ -180,7 +182,7 @@ function point(index, visible = true) {
         return;
     }
     const {member, x, y} = cell;
-    const ill = instancesOn(member.name).filter(one => one.state !== "ok").slice(0, MARKS).map(one => `${one.service}: ${one.reason || one.health}`);
+    const ill = instancesOn(member.name).filter(one => one.state !== "ok").slice(0, MARKS).map(one => `${one.service}: ${one.reason}`);
     $("cell").textContent = [member.name, member.addr, member.roles.join(" + "), member.words.join(", "), ...ill].join(" · ");
     $("map").setAttribute("aria-activedescendant", "cell");
     const size = cellSize + 6;
@@ -192,7 +194,7 @@ function point(index, visible = true) {
 function cellAt(event) {
     const box = $("map").getBoundingClientRect();
     const x = event.clientX - box.left, y = event.clientY - box.top;
-    const named = view.members.length <= NAMED_MAX;
+    const named = cluster.members.length <= NAMED_MAX;
     return cells.findIndex(cell => Math.abs(cell.y - y) <= cellSize * .6 && x >= cell.x - cellSize * .6 && x <= cell.x + (named ? 110 : cellSize * .5));
 }
 
@@ -217,33 +219,15 @@ $("map").addEventListener("pointermove", event => point(cellAt(event)));
 $("map").addEventListener("pointerleave", () => point(active, document.activeElement === $("map")));
 $("map").addEventListener("focus", () => { if ($("map").matches(":focus-visible")) point(Math.max(0, active)); });
 $("map").addEventListener("blur", () => point(active, false));
-$("map").addEventListener("click", event => { const cell = cells[cellAt(event)]; if (cell) go("member", cell.member.name); });
+$("map").addEventListener("click", event => { const cell = cells[cellAt(event)]; if (cell) openTarget("member", cell.member.name); });
 $("map").addEventListener("keydown", event => {
     if (/^(Arrow|Home|End)/.test(event.key)) {
         event.preventDefault();
         point(moved(event.key));
         $("cell").scrollIntoView({block: "nearest"});
     } else if (event.key === "Enter" && cells[active]) {
-        go("member", cells[active].member.name);
+        openTarget("member", cells[active].member.name);
     }
 });
 new ResizeObserver(() => showMap()).observe($("map"));
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => showMap());
-
-function showMember() {
-    const called = place().get("member");
-    $("member").hidden = !called || !loaded;
-    if (!called || !loaded) return;
-    const member = view.members.find(one => one.nodes.some(node => node.name === called));
-    const facts = member ? {Address: member.addr, Roles: member.roles.join(", "), State: member.words.join(", "), Services: member.gone && member.serves.join(", "),
-        [member.gone?.wasStopped ? "Shut down" : "Failed"]: member.gone && `${clock(member.gone.time)}, ${ago(member.gone.time)} ago`, Uptime: member.boot && ago(member.boot * 1000)} : {};
-    const instances = sorted(instancesOn(member?.name), one => `${rank(one.state)} ${one.service}`);
-    fill($("member"), [{facts, instances}], () => called, () => make("div"), row => row.replaceChildren(
-        make("div", {class: "title"}, make("h3", {id: "member-name"}, name(called)), make("a", {href: `#find=${encodeURIComponent(called)}`}, "Show events"),
-            make("button", {type: "button", onclick: () => go("", "")}, "Close")),
-        member ? make("dl", {}, ...Object.entries(facts).filter(one => one[1]).map(([term, value]) => make("div", {}, make("dt", {}, term), make("dd", {}, name(value)))))
-            : make("p", {class: "soft"}, "Machine not found."),
-        make("ul", {class: "instances"}, ...instances.slice(0, INSTANCES).map(one => instanceRow(one, "service")),
-            instances.length > INSTANCES ? omittedRow(`and ${(instances.length - INSTANCES).toLocaleString("en")} more`) : null),
-        ...(member && member.mark !== "ok" && !member.gone ? [command("hivemind doctor", member.name)] : [])));
-}

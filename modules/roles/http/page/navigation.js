@@ -1,83 +1,103 @@
-/* Navigation by URL fragment and keyboard, and the start of the page. */
+/* Changes of the view: links, the browser's history and the keyboard. Each change goes through the URL. */
 
-/* ---- places: #find=TEXT, #service=NAME, #member=NAME ---- */
+const PANELS = ["site", "member"];
+const returnFocus = new Map(); // open panel -> the function that focuses what opened the panel
+let target = null;             // {kind, text}: what to scroll to as soon as it is shown
+let isTyping = false;          // the current history entry is a search that is being typed
 
-const place = () => new URLSearchParams(location.hash.slice(1).replace(/\+/g, "%2B"));
-
-function go(kind, value) {
-    location.hash = kind ? `${kind}=${encodeURIComponent(value)}` : "";
-}
-
-let arrived = "";
-
-/* Opens what the address names, once for each address: later changes leave the reader where he is. */
-function arrive() {
-    if (!loaded || arrived === location.hash) return;
-    const searched = arrived.startsWith("#find=");
-    arrived = location.hash;
-    const where = place();
-    if (searched && !arrived) {
-        $("find").value = "";
-        show();
+/* Shows the view that the URL has now. */
+function applyUrl() {
+    const before = view;
+    view = viewFromUrl(location.href);
+    const opened = PANELS.filter(panel => view[panel] && view[panel] !== before[panel]);
+    const closed = PANELS.filter(panel => before[panel] && !view[panel]);
+    for (const panel of opened) {
+        if (!$(panel).contains(document.activeElement)) returnFocus.set(panel, rememberFocus());
+        target = {kind: panel};
     }
-    if (where.has("find") && $("find").value !== where.get("find")) {
-        $("find").value = where.get("find");
-        show();
-        scrollTo({top: 0});
-    }
-    const service = where.get("service");
-    if (service !== null) {
-        if (matching(view.services, serviceText).every(one => one.name !== service)) $("find").value = "";
-        show();
-        const details = [...document.querySelectorAll("details")].find(one => one.dataset.service === service);
-        if (details) {
-            details.open = true;
-            details.firstChild.focus({preventScroll: true});
-            details.scrollIntoView({block: "center"});
-        }
-    }
-    showMember();
-    if (where.has("member")) $("member").scrollIntoView({block: "nearest"});
-}
-
-addEventListener("hashchange", () => { arrive(); showMember(); });
-
-$("find").addEventListener("input", () => {
-    arrived = wanted() ? `#find=${encodeURIComponent(wanted())}` : "";
-    history.replaceState(null, "", arrived || location.pathname + location.search);
-    Object.assign(shownRows, FIRST_ROWS);
+    if (view.find !== before.find) sources.lookup.read();
+    if (view.site !== before.site) sources.site.read();
+    if (view.traffic.some(one => !before.traffic.includes(one))) sources.traffic.read();
+    if (view.service.some(one => !before.service.includes(one))) sources.checks.read();
     show();
+    closed.forEach(panel => returnFocus.get(panel)?.());
+}
+
+function navigate(changes, {replaces = false} = {}) {
+    const url = urlFromView({...view, ...changes});
+    if (url !== (location.hash || "#")) history[replaces ? "replaceState" : "pushState"](null, "", url === "#" ? location.pathname + location.search : url);
+    isTyping = false;
+    applyUrl();
+}
+
+/* For a URL that comes from the reader or from the history. */
+function arrive() {
+    const service = viewFromUrl(location.href).service.find(one => !isExpanded(one));
+    target = service ? {kind: "service", text: service} : null;
+    isTyping = false;
+    applyUrl();
+}
+
+function revealTarget() {
+    if (!target) return;
+    const element = target.kind !== "service" ? $(target.kind)
+        : $("services-list").rowsByKey?.get(target.text.toLowerCase())?.querySelector("summary");
+    if (!element?.checkVisibility()) return;
+    element.focus({preventScroll: true});
+    element.scrollIntoView({block: target.kind === "service" ? "center" : "nearest"});
+    target = null;
+}
+
+/* Opens a site, machine or service within the current view. A search starts a new view. */
+function openTarget(kind, text) {
+    if (kind === "find") {
+        navigate({...EMPTY_VIEW, find: text});
+        scrollTo({top: 0});
+        return;
+    }
+    target = {kind, text};
+    navigate(kind !== "service" ? {[kind]: text} : isExpanded(text) ? {} : {service: [...view.service, text]});
+}
+
+/* `kind` is a key of the view. In a new tab, the link opens only its target. */
+function link(kind, text, label = name(text)) {
+    return make("a", {href: urlFromView({[kind]: text}), onclick: event => {
+        if (event.ctrlKey || event.metaKey || event.shiftKey) return;
+        event.preventDefault();
+        openTarget(kind, text);
+    }}, label);
+}
+
+/* Names what the URL asks for but the page lacks. The panels report their own names. */
+function showUnknownNames() {
+    const services = sources.services.updatedAt && sources.summary.updatedAt ? [...new Set([...view.service, ...view.traffic])] : [];
+    const notes = [...view.unknown.map(key => `The URL has the unknown key “${key}”.`),
+        ...services.filter(service => !findService(service)).map(service => `Service “${service}” not found.`),
+        ...view.group && !Object.hasOwn(GROUPS, view.group) ? [`Machines cannot be grouped by “${view.group}”.`] : []];
+    $("unknown").hidden = !notes.length;
+    setParts($("unknown"), name(notes.join(" ")));
+}
+
+addEventListener("popstate", arrive);
+
+/* The keys of one search share one history entry. */
+$("find").addEventListener("input", () => {
+    navigate({find: $("find").value, more: []}, {replaces: isTyping});
+    isTyping = true;
 });
+$("find").addEventListener("change", () => { isTyping = false; });
 $("find").form.addEventListener("submit", event => event.preventDefault());
+
 addEventListener("keydown", event => {
     if (event.key === "/" && !/^(INPUT|TEXTAREA)$/.test(document.activeElement.tagName)) {
         event.preventDefault();
         $("find").select();
     } else if (event.key === "Escape" && document.activeElement === $("find")) {
-        $("find").value = "";
-        $("find").dispatchEvent(new Event("input"));
+        event.preventDefault();
+        navigate({find: ""});
         $("find").blur();
-    } else if (event.key === "Escape" && !$("member").hidden) {
-        go("", "");
+    } else if (event.key === "Escape") {
+        const panel = PANELS.find(one => $(one).contains(document.activeElement)) ?? PANELS.find(one => view[one]);
+        if (panel) navigate({[panel]: ""});
     }
 });
-
-/* ---- all of it ---- */
-
-function show() {
-    readSearch();
-    $("lists").hidden = !loaded; // empty lists would say that the cluster has nothing
-    showLink();
-    showProposal();
-    showVerdict();
-    showWhy();
-    showTraffic();
-    showTables();
-    showServices();
-    updateMap();
-    showMember();
-    showEvents();
-    arrive();
-}
-
-refresh();

@@ -3,7 +3,7 @@
 const CHART_WIDTH = 100;
 const CHART_HEIGHT = 24;
 const CHART_SPAN_MS_MIN = 60000;
-const CHART_GAP_MS = 3 * CHECK_MS; // points that are further apart are not connected
+const CHART_GAP_MS = 30000; // points that are further apart are not connected
 
 function makeSvg(tag, attributes, ...children) {
     const element = document.createElementNS("http://www.w3.org/2000/svg", tag);

@@ -1,7 +1,6 @@
 /* The traffic of the last minute for each service, its versions and its instances. */
 
 const TRAFFIC_HISTORY_MS = 15 * 60000;
-const HIGH_ERROR_RATIO = .05;
 
 /* `least` is the lowest top of a chart, so that noise does not look like an incident. */
 const FIGURES = [
@@ -15,7 +14,7 @@ const traffic = {
     report: null,        // the last response of GET /traffic; null: the request failed, or was not sent
     error: "",
     samples: [],         // {time, isComplete, services}, oldest first
-    details: new Map(),  // for each expanded service: GET /traffic/NAME, or {note}
+    details: new Map(),  // for each expanded service: GET /traffic/NAME, or {note} after an error
 };
 
 /* ---- reading ---- */
@@ -27,16 +26,12 @@ function recordTraffic(report, time) {
 }
 
 async function readTrafficDetails(service) {
-    const details = await get(`traffic/${encodeURIComponent(service)}`).catch(error => ({note: `Cannot load the instances: ${error.message}`}));
-    if (traffic.details.has(service)) traffic.details.set(service, details);
-    showTraffic();
+    traffic.details.set(service, await get(`traffic/${encodeURIComponent(service)}`).catch(error => ({note: `Cannot load the instances: ${error.message}`})));
 }
 
-const hasNginx = () => view.members.some(member => member.roles.includes("nginx"));
-const returnsErrors = service => data.problems.some(one => one.kind === "service_errors" && one.subject === service.toLowerCase());
-
+/* Returns the time of the new sample, or null without nginx. A failed request leaves no old figures. */
 async function readTraffic() {
-    if (!hasNginx()) return;
+    if (!hasRole("nginx")) return null;
     try {
         recordTraffic(await get("traffic"), Date.now());
         traffic.error = "";
@@ -44,8 +39,9 @@ async function readTraffic() {
         recordTraffic(null, Date.now());
         traffic.error = error.message;
     }
-    showTraffic();
-    await Promise.all([...traffic.details.keys()].filter(service => traffic.samples.at(-1).services.has(service)).map(readTrafficDetails));
+    const {services, time} = traffic.samples.at(-1);
+    await Promise.all(view.traffic.filter(service => services.has(service)).map(readTrafficDetails));
+    return time;
 }
 
 /* ---- figures ---- */
@@ -85,7 +81,8 @@ function makeFigures(row, service = null) {
 function makeTrafficMark(row) {
     if (row.failing) return mark("doubt", "returns errors");
     if (!row.requests) return mark("rest", row.requests === null ? "no figures" : "no requests");
-    return row.error_ratio >= HIGH_ERROR_RATIO || row.instances_with_errors ? mark("doubt", "returns errors") : mark("ok", "serves requests");
+    if (row.high_error_ratio || row.instances_with_errors) return mark("doubt", "returns errors");
+    return mark(row.errors && row.high_error_ratio === undefined ? "rest" : "ok", "serves requests"); // release 2.1 does not judge the ratio
 }
 
 function makeVersion(service, version) {
@@ -95,19 +92,13 @@ function makeVersion(service, version) {
         ...makeFigures(version, service));
 }
 
-/* Returns the command that gives the shares of the failing versions to the largest version that works, or "". A version
- * with a share of 0 is chosen only if it is the only choice, as after a blue-green switch. */
-function rollbackCommand({service, versions}) {
-    const kept = versions.filter(one => !one.failing);
-    const freed = 100 - kept.reduce((sum, one) => sum + one.share, 0);
-    const working = kept.filter(one => !(one.error_ratio >= HIGH_ERROR_RATIO)).sort((a, b) => b.share - a.share);
-    if (!freed || !working.length || (!working[0].share && working.length > 1)) return "";
-    const shares = kept.map(one => `${one.tag}=${one === working[0] ? one.share + freed : one.share}`);
-    const separator = shares.some(share => share.startsWith("-")) ? ["--"] : [];
-    return ["hivemind split", ...[service, ...separator, ...shares].map(shellWord)].join(" ");
+/* Returns the command for the split that the node proposes, or "". */
+function formatRollback({service, rollback = []}) {
+    const separator = rollback.some(share => share.startsWith("-")) ? ["--"] : [];
+    return rollback.length ? ["hivemind split", ...[service, ...separator, ...rollback].map(shellWord)].join(" ") : "";
 }
 
-function makeInstanceRows({instances = [], omitted, note}) {
+function makeBackendRows({instances = [], omitted, note}) {
     const rows = instances.map(one => make("li", {class: "figures"},
         make("div", {class: "subject"}, makeTrafficMark(one), one.host ? link("member", one.host) : "removed", make("span", {class: "address soft"}, one.addr), name(one.versions.join(", "))),
         ...makeFigures(one)));
@@ -115,17 +106,9 @@ function makeInstanceRows({instances = [], omitted, note}) {
     return remark ? [...rows, make("li", {class: "soft"}, prose(remark))] : rows;
 }
 
-function toggleTrafficDetails(service) {
-    if (!traffic.details.delete(service)) {
-        traffic.details.set(service, {note: "Loading"});
-        readTrafficDetails(service);
-    }
-    showTraffic();
-}
-
 /* The link and the button are never replaced, so that they keep the focus. */
 function createTrafficRow({service: {service}}) {
-    const button = make("button", {type: "button", "aria-label": `Instances of ${service}`, onclick: () => toggleTrafficDetails(service)}, "Instances");
+    const button = make("button", {type: "button", "aria-label": `Instances of ${service}`, onclick: () => navigate({traffic: toggled(view.traffic, service)})}, "Instances");
     const subject = make("div", {class: "subject"}, mark("ok"), make("span", {class: "name"}, link("service", service)), button, make("span", {class: "bad"}));
     return make("li", {}, make("div", {class: "figures"}, subject), make("ul", {class: "versions"}), make("ul", {class: "rollback"}),
         make("ul", {class: "backends"}));
@@ -148,9 +131,9 @@ function updateTrafficRow(row, {service, details}) {
     outdated.forEach(figure => figure.remove());
     figures.append(...makeFigures(service, service));
     versions.replaceChildren(...service.versions.map(version => makeVersion(service, version)));
-    fill(rollback, [rollbackCommand(service)].filter(Boolean), () => 0, () => make("li"),
+    fill(rollback, [formatRollback(service)].filter(Boolean), () => 0, () => make("li"),
         (item, text) => item.replaceChildren("To roll back, run", command(text, "a control node")));
-    instances.replaceChildren(...details ? makeInstanceRows(details) : []);
+    instances.replaceChildren(...details ? makeBackendRows(details) : []);
 }
 
 /* ---- the section ---- */
@@ -166,13 +149,15 @@ function showTraffic() {
     const services = matching(report?.services || [], one => joinWords([one.service, ...one.versions.map(version => version.tag)]));
     const reporting = report?.nginx.filter(one => one.window_ms).length;
     const warning = report ? describeMissingTraffic(report) : error && `Cannot load the traffic: ${error}`;
-    $("traffic").hidden = !hasNginx() || !(report || error) || (asked.length > 0 && !services.length);
+    $("traffic").hidden = !hasRole("nginx") || !(report || error) || (asked.length > 0 && !services.length);
+    showFreshness("traffic", sources.traffic);
     $("traffic-count").textContent = report ? `last minute, from ${reporting} of ${count(report.nginx.length, "nginx node")}` : "";
     if (report?.omitted) $("traffic-count").append(`; ${count(report.omitted, "more service")} not listed`);
     $("traffic-warning").replaceChildren(...warning ? [prose(warning)] : []);
     $("traffic-empty").hidden = services.length > 0 || !reporting;
     $("traffic-head").hidden = !services.length;
-    const rows = services.slice(0, shownRows.traffic).map(service => ({service, details: traffic.details.get(service.service), time: traffic.samples.at(-1).time}));
+    const rows = services.filter((service, i) => i < countRows("traffic") || view.traffic.includes(service.service)).map(service => ({service,
+        details: view.traffic.includes(service.service) && (traffic.details.get(service.service) ?? {note: "Loading"}), time: traffic.samples.at(-1).time}));
     fill($("traffic-list"), rows, one => one.service.service, createTrafficRow, updateTrafficRow);
     showMore("traffic", services.length);
 }

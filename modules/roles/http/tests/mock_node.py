@@ -40,9 +40,12 @@ class Mock(http.server.ThreadingHTTPServer):
                        "configured_by": [{"node": "dns-1", "failed": False}, {"node": "dns-2", "failed": False}]}]
         self.verdict = ("OK", "healthy")
         self.versions = [None]  # see list_services
-        self.vhosts = {}
+        self.sites = []  # the rows of GET /ui/sites
+        self.headline = None  # (severity, text); by default, the first problem
+        self.missing = []
+        self.holders = {}  # DNS name: its holder, if that is no service
+        self.stalled = {}  # path: a threading.Event for which the response waits
         self.splits = {}  # service: shares
-        self.causes = {}  # service: why it is unavailable
         self.plugin_lists = {}  # path: response. A missing path returns 404, as without the plugin.
         self.problems = []
         self.traffic = {"services": [], "omitted": 0, "complete": True, "overflow": False,
@@ -54,6 +57,8 @@ class Mock(http.server.ThreadingHTTPServer):
         return self
 
     def __exit__(self, *_):
+        for release in self.stalled.values():
+            release.set()
         self.shutdown()
         self.server_close()
 
@@ -102,10 +107,17 @@ class Mock(http.server.ThreadingHTTPServer):
         one.update(served=served, reason=reason, health=health)
         self.emit_service_events(host, ago_s)
 
+    def miss(self, member, severity, ago_s):
+        """Removes the instances of a former member, and lists the member as missing."""
+        name = member["name"]
+        self.missing.append({"name": name, "addr": member["addr"], "roles": member["roles"], "severity": severity, "stopped": severity == "info",
+                             "services": [one["service"] for one in self.services if one["host"] == name], "time_ms": int((time.time() - ago_s) * 1000)})
+        self.services = [one for one in self.services if one["host"] != name]
+
     def fail(self, name, ago_s=0.0):
         gone = next(m for m in self.members if m["name"] == name)
         self.members.remove(gone)
-        self.services = [one for one in self.services if one["host"] != name]
+        self.miss(gone, "critical", ago_s)
         if not name.endswith("-nginx"):
             self.report("node_failed", "warning", name, f"node {name} is down", "Start or replace the node",
                         f"hivemind token create --like {name}")
@@ -116,7 +128,7 @@ class Mock(http.server.ThreadingHTTPServer):
         """The member is removed after a graceful stop."""
         gone = next(m for m in self.members if m["name"] == name)
         self.members.remove(gone)
-        self.services = [one for one in self.services if one["host"] != name]
+        self.miss(gone, "info", ago_s)
         self.report("node_stopped", "info", name, f"node {name} was shut down")
         self.happen("member_stopped", name, f"{name} at {gone['addr']}, {'+'.join(gone['roles'])}", ago_s,
                     details={"addr": gone["addr"], "roles": gone["roles"]})
@@ -126,28 +138,33 @@ class Mock(http.server.ThreadingHTTPServer):
         self.problems.append({"kind": kind, "severity": severity, "subject": subject, "title": title, "detail": detail,
                               "command": command, "node": ""})
 
-    def holder(self, domain):
-        """Whose the name is."""
-        label, _, zone = domain.partition(".")
-        label = label.removeprefix("_")
-        found = ("host" if zone.startswith("host.") and any(m["name"] == label for m in self.members)
-                 else "vhost" if domain in self.vhosts
-                 else "service" if any(one["service"] == label for one in self.services) else "none")
-        return {"name": domain, "zone": "corp.internal", "holder": found, "records_of": None,
-                "service": self.vhosts.get(domain) or (label if found == "service" else None), "vhost_of": self.vhosts.get(domain)}
+    def explain(self, domain, record_type):
+        """GET /dns/why. test_page_with_cluster.py has the answers of a real DNS server."""
+        label = domain.partition(".")[0]
+        instances = [one for one in self.services if one["service"] == label]
+        holder = self.holders.get(domain, "service" if instances else "none")
+        returned = [one for one in instances if one["served"] and record_type == "A"]
+        return {"name": domain, "zone": "corp.internal", "holder": holder, "records_of": None, "service": label if instances else None,
+                "vhost_of": None, "code": "NXDOMAIN" if holder == "none" else "NOERROR",
+                "records": [f"{domain}. 5 IN A {one['addr'].partition(':')[0]}" for one in returned],
+                "instances": [{"host": one["host"], "addr": one["addr"], "returned": one in returned, "reason": one["reason"]} for one in instances]}
+
+    def summarize(self):
+        """GET /ui/summary. test_headline.c tests the headlines of a real node."""
+        first = next(((one["severity"], one["title"]) for one in self.problems if one["severity"] != "info"), ("ok", "Healthy"))
+        severity, headline = self.headline or first
+        return {"severity": severity, "headline": headline, "problems": self.problems, "missing": self.missing,
+                "quorum": {"voters": 3, "reachable": 3, "tolerated_failures": 1, "leader": "control-2"},
+                "services": {one["subject"].lower(): one["severity"] for one in self.problems if one["kind"].startswith("service_")}}
 
     def list_services(self, since):
         """GET /ui/services. A version is the position of a copy of all services in `versions`."""
         current = {}
         for one in list(self.services):
             ip, port = one["addr"].rsplit(":", 1)
-            health = ["unknown", "passing", "failing"].index(one["health"])
-            condition = "draining" if one["reason"] == "draining" else "failing" if one["health"] == "failing" else \
-                "suspect" if one["reason"] == "suspect" else "healthy" if one["served"] else "waiting"
-            cause = self.causes.get(one["service"])
-            codes = f"{condition} unknown {'unavailable' if cause else 'unknown'} {cause or 'none'} 0 {self.splits.get(one['service'], '')}"
-            current.setdefault(one["service"], []).extend(
-                [f"{ip} {one['host']}", int(port), f"{one['weight']} {health} {one['served']:d} {codes}\n{one['reason']}"])
+            severity = "info" if one["reason"] == "draining" else {"passing": "ok", "unknown": "info", "failing": "critical"}[one["health"]]
+            codes = f"{one['weight']} {severity} {one['served']:d} {one['health'] != 'passing':d} {self.splits.get(one['service'], '')}"
+            current.setdefault(one["service"], []).extend([f"{ip} {one['host']}", int(port), f"{codes}\n{one['reason']}"])
         if current != self.versions[-1]:
             self.versions.append(current)
         earlier = self.versions[since]
@@ -162,7 +179,7 @@ class Mock(http.server.ThreadingHTTPServer):
             numbers[value] = len(numbers)
             return value
 
-        services = [[name, *map(encode, values)] for name, values in current.items() if changed is None or name in changed]
+        services = [[name, *map(encode, values), "ok"] for name, values in current.items() if changed is None or name in changed]
         return {"version": len(self.versions) - 1, "changed": changed, "services": services}
 
     def answer(self, path, query):
@@ -172,20 +189,18 @@ class Mock(http.server.ThreadingHTTPServer):
             return self.checks
         if path == "/members":
             return {"epoch": 1, "index": len(self.events), "members": self.members}
-        if path == "/problems":
-            return self.problems
+        if path == "/ui/summary":
+            return self.summarize()
+        if path == "/ui/sites":
+            return {"sites": [one for one in self.sites if query.get("site", one["name"]) == one["name"]], "omitted": 0}
         if path == "/traffic":
             return self.traffic
         if path == "/zones":
             return self.zones
         if path == "/store":
             return [{"dataset": "blog", "replica_count": 3, "replicas": [{"node": f"a{i}", "state": "ready"} for i in range(3)]}]
-        if path == "/control":
-            voters = [{"name": m["name"], "voter": True, "state": "leader" if "leader" in m["state"] else "follower"}
-                      for m in self.members if "voter" in m["state"]]
-            return {"status": "OK", "summary": f"quorum available with {len(voters)} voters", "term": 2, "nodes": voters}
         if path.startswith("/dns/why/"):
-            return self.holder(path.removeprefix("/dns/why/"))
+            return self.explain(path.removeprefix("/dns/why/"), query["type"])
         if path == "/status":
             return {"status": self.verdict[0], "summary": self.verdict[1],
                     "details": {"name": "control-1", "release": "1.2.0", "epoch": "1",
@@ -217,6 +232,8 @@ class Answer(http.server.BaseHTTPRequestHandler):
         path, _, text = self.path.partition("?")
         query = dict(part.partition("=")[::2] for part in text.split("&") if part)
         node = self.server
+        if path in node.stalled:
+            node.stalled[path].wait()
         if node.silent:
             self.close_connection = True
         elif path == "/":

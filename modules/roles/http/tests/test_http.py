@@ -17,7 +17,7 @@ import pytest
 from api_client import Api
 from api_node import ADMIN, TOKENS, start_node, start_with_tokens
 from cluster import ENVIRONMENT, Cluster, free_ports, hivemind, until
-from paths import ROOT
+from tls_proxy import running_tls_proxy
 
 
 def test_read_endpoints_match_the_cli_output():
@@ -480,36 +480,20 @@ def test_slow_clients_do_not_block_others():
 
 def test_the_api_works_behind_nginx_with_tls():
     """With the server block of docs/how-to/web-ui-and-http-api.md: over TLS, by token and by cookie."""
-    block = re.search(r"```nginx\n(server \{.*?^\})", (ROOT / "docs/how-to/web-ui-and-http-api.md").read_text(), re.S | re.M)[1]
     with Cluster() as cluster:
         _, port, _ = start_with_tokens(cluster)
-        tls = free_ports(1)[0]
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                        "-subj", "/CN=hive.example.org", "-addext", "subjectAltName=DNS:hive.example.org", "-days", "2",
-                        "-keyout", cluster.dir / "key.pem", "-out", cluster.dir / "cert.pem"], check=True, capture_output=True)
-        for before, after in (("listen 443 ssl", f"listen 127.0.0.1:{tls} ssl"), ("127.0.0.1:8610", f"127.0.0.1:{port}"),
-                              ("/etc/ssl/hive.example.org.crt", f"{cluster.dir}/cert.pem"),
-                              ("/etc/ssl/hive.example.org.key", f"{cluster.dir}/key.pem")):
-            assert before in block
-            block = block.replace(before, after)
-        (cluster.dir / "nginx.conf").write_text(f"daemon off; pid {cluster.dir}/nginx.pid; error_log stderr; "
-                                                f"events {{}} http {{ access_log off; {block} }}")
 
         def curl(*arguments):
             return subprocess.run(["curl", "-sS", "--cacert", cluster.dir / "cert.pem", "--resolve",
                                    f"hive.example.org:{tls}:127.0.0.1", "-w", " %{http_code}", *arguments],
                                   text=True, capture_output=True, check=False).stdout
-        url = f"https://hive.example.org:{tls}/services"
-        nginx = subprocess.Popen(["nginx", "-p", cluster.dir, "-c", cluster.dir / "nginx.conf"], stderr=subprocess.DEVNULL)
-        try:
+        with running_tls_proxy(cluster.dir, f"127.0.0.1:{port}") as tls:
+            url = f"https://hive.example.org:{tls}/services"
             until("nginx answers", lambda: curl(url).endswith(" 401"))
             assert curl("-H", f"Authorization: Bearer {ADMIN}", url) == "[]\n 200"
             change = ("-b", f"hivemind={ADMIN}", "-d", '{"name": "web", "port": 80}', url)
             assert curl(*change).endswith(" 403")
             assert curl("-H", f"Origin: https://hive.example.org:{tls}", *change).endswith(" 200")
-        finally:
-            nginx.terminate()
-            nginx.wait()
 
 
 def mismatch(schema, value, location="answer"):

@@ -121,9 +121,9 @@ def test_the_web_ui_loads_only_what_has_changed(cluster):
 
         assert len(get_json(cluster, f"/ui/services?since={browser.run('catalog.version')}")["services"]) < 100
         browser.requests.clear()
-        first_event = browser.run("newest()")
+        first_event = browser.run("newestIndex")
         with changing(cluster):
-            browser.until(f"newest() > {first_event + 100}")
+            browser.until(f"newestIndex > {first_event + 100}")
         host = cluster.nodes["h1"]
         assert host.cli("announce", "new-service", "8080").returncode == 0
         browser.run("$('find').value = 'h1 new-'; $('find').dispatchEvent(new Event('input'))")

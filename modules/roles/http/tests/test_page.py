@@ -2,25 +2,22 @@
 
 test_the_page_passes_the_accessibility_audit fetches axe-core (MPL 2.0) from npm."""
 
-import atexit
-import functools
 import gzip
 import json
 import pathlib
 import re
 import shlex
-import signal
 import subprocess
-import sys
 import tempfile
+import threading
 import time
 import urllib.request
 
 import pytest
 
-from browser import Browser
 from cluster import Cluster, free_ports, until
 from mock_node import PAGE, Mock, documented_headers
+from page_browser import GREEN_MARKS, HAS_GREEN_ICON, READY, click, read_table, search, the_browser, wait_for_text
 from requirements import require
 from speed_goals import report_speed
 
@@ -28,16 +25,6 @@ pytestmark = pytest.mark.plain
 
 AXE = "axe-core@4.14.2"
 BYTES_MAX = 100_000
-READY = "loaded"
-
-
-@functools.cache
-def the_browser():
-    """One for all tests: it takes longer to start than a test."""
-    browser = Browser()
-    atexit.register(browser.close)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # meson's, when a test takes too long
-    return browser
 
 
 # ---- clusters ----
@@ -60,19 +47,14 @@ def company(node):
             node.serve(service, f"{service}-{i}", f"{addr}:{port}", ago_s=since - 1)
     for vhost, service in (("api.corp.internal", "api"), ("shop.corp.internal", "web")):
         node.change_record(f"{service}-1", "vhosts", vhost, 9 * hour, service=service)
-        node.vhosts[vhost] = service
 
 
-def make_site(site, service, routes=(), redirect="", allowlists=()):
-    return {"site": site, "service": service, "redirect": redirect, "allowlists": list(allowlists),
-            "source": "declared" if routes or redirect or allowlists else "announced",
-            "routes": [{"prefix": prefix, "service": target} for prefix, target in routes]}
-
-
-def make_certificate(site, days, state="served", fix=""):
-    ends = int(time.time() + (days + 0.5) * 86400)
-    return {"site": site, "issuer": "Corp CA", "until": time.strftime("%Y-%m-%d", time.gmtime(ends)), "state": state, "fix": fix,
-            "ends": ends}
+def make_site(name, *paths, severity="ok", state="available", certificate=None):
+    """A path is (prefix, service, clients)."""
+    states = {"severity": severity, "state": state, "reason": ""}
+    return {"name": name, "source": "declared", "private_name": False, "certificate": certificate, **states, "rules": {"name": name}, "instances": {},
+            "paths": [{"prefix": prefix, "service": service, "strip": False, "redirect": "", "clients": [clients], "login": "", **states}
+                      for prefix, service, clients in paths]}
 
 
 def company_with_sites(node):
@@ -80,13 +62,10 @@ def company_with_sites(node):
     for member in node.members:
         if member["name"].startswith("postgres"):
             member["roles"].append("vip")
-    node.plugin_lists = {
-        "/nginx/sites": {"omitted": 0, "sites": [
-            make_site("api.corp.internal", "api", allowlists=["10.0.0.0/8"]),
-            make_site("shop.corp.internal", "web", routes=[("/api", "api"), ("/search", "search")]),
-            make_site("www.shop.corp.internal", "web", redirect="shop.corp.internal")]},
-        "/nginx/certificates": [make_certificate("*.corp.internal", 61), make_certificate("www.shop.corp.internal", 47)],
-        "/vip": [{"address": "10.0.2.100", "service": "postgres", "host": "postgres-1"}]}
+    valid = {"severity": "ok", "state": "valid", "detail": "", "ends": 1803859200}
+    node.sites = [make_site("api.corp.internal", ("/", "api", "10.0.0.0/8"), certificate=valid),
+                  make_site("shop.corp.internal", ("/", "web", "any"), ("/api", "api", "any"), ("/search", "search", "private"), certificate=valid)]
+    node.plugin_lists = {"/vip": [{"address": "10.0.2.100", "service": "postgres", "host": "postgres-1"}]}
 
 
 def night(node):
@@ -104,6 +83,7 @@ def night(node):
 
 def make_figures(requests, errors, mean_ms, **identity):
     return {**identity, "requests": requests, "errors": errors, "requests_per_second": requests / 60, "failing": errors > requests / 20,
+            "high_error_ratio": errors > requests / 20,
             "error_ratio": errors / requests if requests else None, "mean_response_ms": mean_ms if requests else None}
 
 
@@ -113,7 +93,7 @@ def list_traffic():
     old_ms, new_ms = 38, 112
     versions = [make_figures(requests - canary, 0, old_ms, tag="v1", share=90), make_figures(canary, errors, new_ms, tag="v2", share=10)]
     web = make_figures(requests, errors, old_ms + (new_ms - old_ms) * canary / requests, service="web", unserved=0, versions=versions)
-    return [{**web, "failing": True},
+    return [{**web, "failing": True, "rollback": ["v1=100"]},
             make_figures(31000, 12, 17, service="api", unserved=0, versions=[]),
             make_figures(2600, 0, 64, service="search", unserved=0, versions=[])]
 
@@ -177,7 +157,7 @@ def test_the_page_stays_within_its_size_limit():
 def test_an_operator_can_diagnose_a_failure_by_keyboard(node, browser):
     browser.until(READY)
     problems = browser.text("#problems")
-    assert browser.text("#verdict") == "redis is down", browser.text("#verdict")
+    assert browser.text("#verdict") == "service redis is down", browser.text("#verdict")
     assert problems.startswith("service redis is down\nits host redis-1 failed"), problems
     assert "hivemind token create" in problems, problems
     assert "web: 1 of 4 instances unhealthy" in problems and "failing its health check" in problems, problems
@@ -192,15 +172,12 @@ def test_an_operator_can_diagnose_a_failure_by_keyboard(node, browser):
     browser.until("$('members-count').innerText == '1 of 26'")
     assert browser.text("#services-list").startswith("worker"), browser.text("#services-list")
     assert "worker-2 is draining worker:7000" in browser.text("#timeline"), browser.text("#timeline")
-    for name, wanted in {"why web.corp.internal?": ["→ 10.0.1.11, 10.0.1.12, 10.0.1.14", "web-3 10.0.1.13:8080 is excluded: failing its health check"],
-                         "_worker._tcp.corp.internal": ["10.0.3.71:7000", "is excluded: draining"],
-                         "api.corp.internal": ["→ 10.0.0.21, 10.0.0.22", "virtual host of service api"],
-                         "web-1.host.corp.internal": ["→ 10.0.1.11", "is a host"],
-                         "redis.corp.internal": ["has no address", "redis-1 hosted an instance but failed"],
-                         "www.example.org": ["not in any cluster zone"]}.items():
-        browser.run(f"$('find').value = '{name}'; $('find').dispatchEvent(new Event('input'))")
-        for part in wanted:
-            browser.until(f"$('why').innerText.includes({json.dumps(part)})")
+    search(browser, "why web?")
+    for part in "web.corp.internal → 10.0.1.11, 10.0.1.12, 10.0.1.14", "web-3 10.0.1.13:8080 is not returned: failing its health check":
+        wait_for_text(browser, "why", part)
+    search(browser, "redis.corp.internal")
+    for part in "has no address", "redis-1 hosted an instance but failed":
+        wait_for_text(browser, "why", part)
 
     # An address for a colleague.
     browser.run("location.hash = 'service=web'")
@@ -216,11 +193,7 @@ def test_a_failing_canary_is_shown_with_a_rollback_command(node, browser):
     assert re.search(r"v2\s+share 10%.*24.0/s.*48.0%.*112 ms", browser.text(".versions .failing"), re.S)
     assert browser.text(".rollback code") == "hivemind split web v1=100"
     assert "`" not in browser.text("body") and browser.text("#problems .soft code") == "hivemind traffic"
-    for others, shares in [("{tag: 'a', share: 20}, {tag: 'b c', share: 70}", "a=20 'b c=80'"), ("{tag: 'blue', share: 0}", "blue=100"),
-                           ("{tag: 'a', share: 0}, {tag: 'b', share: 0}", ""), ("{tag: 'a', share: 100}", ""),
-                           ("{tag: 'a', share: 10, error_ratio: 1}", "")]:
-        command = browser.run(f"rollbackCommand({{service: 'web', versions: [{{failing: true}}, {others}]}})")
-        assert command == (shares and f"hivemind split web {shares}")
+    assert browser.run("formatRollback({service: 'web', rollback: ['-a=20', 'b c=80']})") == "hivemind split web -- -a=20 'b c=80'"
     assert "<0.1%" in browser.text("#traffic-list")
     browser.run("document.querySelector('#traffic-list button').click()")
     browser.until("/web-2[^]*0.s\\s+Errors\\s+–/.test($('traffic-list').innerText)")
@@ -229,11 +202,11 @@ def test_a_failing_canary_is_shown_with_a_rollback_command(node, browser):
 
     # A failed request shows no old figures, and leaves a gap in the charts.
     report, node.traffic = node.traffic, None
-    browser.run("READERS.traffic.read()")
+    browser.run("sources.traffic.read().then(redraw)")
     assert "Cannot load the traffic" in browser.text("#traffic") and "web" not in browser.text("#traffic")
     report["nginx"][1].update(state="unreachable", window_ms=None)
     node.traffic = {**report, "complete": False}
-    browser.run("READERS.traffic.read()")
+    browser.run("sources.traffic.read().then(redraw)")
     assert re.search(r"1 of 2 nginx nodes\s+Incomplete figures: edge-2 is unreachable", browser.text("#traffic"))
     assert browser.run("document.querySelector('.chart .line').getAttribute('d')").count("M") == 2
 
@@ -243,7 +216,7 @@ def test_errors_below_the_alert_threshold_are_shown(node, browser):
     browser.until("!$('traffic').hidden")
     node.traffic["services"] = [{**make_figures(17, 7, 5, service="web", versions=[]), "failing": False},
                                 make_figures(100, 0, 5, service="api", versions=[], instances_with_errors=1)]
-    browser.run("READERS.traffic.read()")
+    browser.run("sources.traffic.read().then(redraw)")
     browser.until("$('traffic-list').innerText.includes('errors on 1 instance')")
     assert browser.run("document.querySelectorAll('#traffic-list .doubt').length") == 2
 
@@ -252,23 +225,8 @@ def test_errors_below_the_alert_threshold_are_shown(node, browser):
 def test_the_traffic_section_is_hidden_without_nginx(node, browser):
     browser.until("!$('traffic').hidden && $('traffic').innerText.includes('No HTTP requests')")
     node.members = [member for member in node.members if "nginx" not in member["roles"]]
-    browser.run("READERS.members.read()")
+    browser.run("sources.members.read()")
     browser.until("$('traffic').hidden")
-
-
-def company_with_unlisted_site(node):
-    company(node)
-    node.report("site_unavailable", "warning", "beta.example", "site beta.example is unavailable", "", "hivemind services web")
-
-
-@with_page(company_with_unlisted_site)
-def test_headline_names_what_is_unavailable(node, browser):
-    browser.until("$('verdict').textContent === 'site beta.example is unavailable'", 10)
-    node.problems.clear()
-    node.causes["web"] = "drained"
-    node.change("web", "web-1", False, "draining", "passing", 0)
-    # After a slow response, the page waits for up to 30 seconds before it reads the problems again.
-    browser.until("$('verdict').textContent === 'web is drained'", 40)
 
 
 def company_with_split(node):
@@ -290,49 +248,155 @@ def test_traffic_splits_are_shown(node, browser):
         assert event in browser.text("#timeline")
     assert browser.text("#services-list").count("split") == 1 and browser.text("#verdict").startswith("Healthy")
 
-
-def read_table(browser, name):
-    return browser.run(f"[...$('{name}-list').rows].map(row => [...row.cells].map(cell => cell.innerText))")
+    node.sites = [make_site("checkout.shop.corp.internal", ("/", "cart", "any"))]
+    node.happen("user_event", "web-1", "deploy")
+    browser.resize(390, 800)
+    wait_for_text(browser, "services-list", "checkout.shop.corp.internal")
+    assert browser.run("""[...document.querySelectorAll('#services-list summary .soft')].every(one =>
+        one.scrollWidth <= one.clientWidth && one.getBoundingClientRect().right <= 390)"""), "no text is cut off"
 
 
 @with_page(company_with_sites)
 def test_sites_and_vips_are_listed(node, browser):
     browser.until("$('sites')?.hidden === false && !$('vips').hidden", 10)
-    wildcard, own = (one["until"] for one in node.plugin_lists["/nginx/certificates"])
+    until_march = "until 2027-03-01 00:00:00 UTC"
     assert read_table(browser, "sites") == [
-        ["api.corp.internal", "available", "api", "–", "–", "10.0.0.0/8", "–", "site file", f"{wildcard} (in 61 days)"],
-        ["shop.corp.internal", "available", "web", "/api → api\n/search → search", "–", "any client", "–", "site file", f"{wildcard} (in 61 days)"],
-        ["www.shop.corp.internal", "redirects", "web", "–", "shop.corp.internal", "any client", "–", "site file", f"{own} (in 47 days)"]]
+        ["api.corp.internal", "available", "/ api 10.0.0.0/8", "site file", until_march],
+        ["shop.corp.internal", "available", "/ web any client /api api any client /search search private", "site file", until_march]]
     assert read_table(browser, "vips") == [["10.0.2.100", "postgres", "postgres-1"]]
 
     markup = "<img src=x onerror=alert(1)>"
-    node.plugin_lists["/nginx/sites"]["sites"] += [make_site(markup, markup, [(markup, markup)], "", [markup, ""]),
-                                                   make_site("a.b." + 60 * "c" + ".corp.internal", "web")]
-    node.plugin_lists["/nginx/certificates"][1] = make_certificate("www.shop.corp.internal", -3, "has expired", "hivemind https add")
+    node.sites += [make_site(markup, (markup, markup, markup), severity="moon", state="eclipsed"), make_site("a.b." + 60 * "c" + ".corp.internal", ("/", "web", "none"))]
+    node.sites[1]["certificate"] = {"severity": "critical", "state": "expired", "detail": "", "ends": 1772323200}
     node.plugin_lists["/vip"][0]["host"] = ""
     node.happen("user_event", "web-1", "deploy")
-    browser.until("$('vips').innerText.includes('no holder') && $('sites-count').innerText == '5'")
+    browser.until("$('vips').innerText.includes('no holder') && $('sites-count').innerText == '4'")
     rows = read_table(browser, "sites")
-    assert rows[1][0] == "www.shop.corp.internal" and rows[1][8].startswith("expired"), "the problems are listed first"
-    assert rows[0][5] == f"{markup}\nand no client" and browser.run("document.querySelectorAll('main img').length") == 0, rows
-    assert rows[2][8] == "none", "a wildcard certificate covers only one label"
-    assert rows[0][1] == "unavailable", "the service of this site does not exist"
+    assert rows[0][:3] == [markup, "eclipsed", " ".join(3 * [markup])] and browser.run("document.querySelectorAll('main img').length") == 0, rows
+    assert browser.run("$('sites-list').rows[0].querySelectorAll('.ok').length") == 0, "an unknown severity is not green"
+    assert (rows[1][0], rows[1][4]) == ("shop.corp.internal", "expired 2026-03-01 00:00:00 UTC"), "the problems are listed first"
+    assert rows[2][4] == "none"
     for width in (360, 780, 1101, 1280):
         browser.resize(width, 800)
         browser.until(f"document.documentElement.scrollWidth <= {width}", 10)
-        assert browser.run("[...$('sites-list').querySelectorAll('th a')].find(a => a.innerText == 'www.shop.corp.internal').getClientRects().length") == 1
-    browser.run("$('find').value = '/search'; $('find').dispatchEvent(new Event('input'))")
-    assert browser.text("#sites-count") == "1 of 5" and browser.run("$('vips').hidden")
+        assert browser.run("[...$('sites-list').querySelectorAll('th a')].find(a => a.innerText == 'shop.corp.internal').getClientRects().length") == 1
+    search(browser, "/search")
+    assert browser.text("#sites-count") == "1 of 4" and browser.run("$('vips').hidden")
 
-    node.plugin_lists["/nginx/sites"]["sites"][1].update(restrictions=[{"prefix": "/api", "allowlist": "private"}],
-                                                         logins=[{"prefix": "/", "service": "sso"}, {"prefix": "/hooks", "service": ""}])
-    node.happen("user_event", "web-1", "deploy")
-    browser.run("$('find').value = 'private'; $('find').dispatchEvent(new Event('input'))")
-    browser.until("$('sites-count').innerText == '1 of 5'")
-    assert [[row[1], *row[5:8]] for row in read_table(browser, "sites")] == [["login unavailable", "/api: private", "sso\n/hooks: none", "site file"]]
     record = {"scope": "control.sites", "key": "shop.corp.internal", "description": "declared for service web, allow any"}
-    told = browser.run(f"tell({{details: {{records: [{json.dumps(record)}]}}}}, {{ports: new Map()}}, new Map())[1]")
+    told = browser.run(f"describeEvent({{details: {{records: [{json.dumps(record)}]}}}}, {{ports: new Map()}})[1]")
     assert told == "shop.corp.internal declared for service web, allow any"
+
+
+@with_page(company_with_sites)
+def test_a_new_key_of_sites_needs_no_change_of_the_page(node, browser):
+    node.sites[0]["rules"]["compression"] = {"types": ["text/html", "text/css"], "level": 0}
+    click(browser, "#sites a", "api.corp.internal")
+    browser.until("/compression\\s+types\\s+text.html, text.css\\s+level\\s+0/.test($('site').innerText)")
+
+
+def describe_view(browser):
+    return browser.run("""({find: $('find').value, services: $('services-count').innerText, lookup: !$('why').hidden,
+        site: $('site').hidden ? '' : $('site-title').innerText, member: $('member').hidden ? '' : $('member-name').innerText,
+        expanded: [...document.querySelectorAll('details[open] .name, [aria-expanded=true]')].map(one => one.innerText),
+        group: document.querySelector('#groups :checked').value, internal: $('events-own').checked})""")
+
+
+@with_page(failing_canary)
+def test_back_and_shared_urls_restore_the_view(node, browser):
+    browser.until(f"{READY} && !$('traffic').hidden")
+    views = []
+
+    def record_view():
+        views.append((browser.run("location.href"), describe_view(browser)))
+
+    record_view()
+    browser.press("/", "/")
+    for key in "web":
+        browser.call("Input.insertText", text=key)
+    record_view()
+    for selector, text in (("summary", "web"), (".instances a", "web-2"), ("#sites a", "shop"), ("#traffic-list button", ""),
+                           ("#groups [value=network]", ""), ("#events-own", ""), (".instances a", "Show how")):
+        click(browser, selector, text)
+        wait_for_text(browser, "services-count", "1 of 7")
+        record_view()
+    assert views[-2][1] == {"find": "web", "services": "1 of 7", "lookup": False, "site": "shop.corp.internal", "member": "web-2",
+                            "expanded": ["Instances", "web"], "group": "network", "internal": True}
+    assert views[-1][1]["lookup"] and len({url for url, _ in views}) == len(views)
+
+    for url, shown in reversed(views[:-1]):
+        browser.run("history.back()")
+        until(f"Back leads to {url}", lambda: (browser.run("location.href"), describe_view(browser)) == (url, shown))
+    for url, shown in views[-2:]:
+        browser.open(url)
+        until(f"{url} opens the same view", lambda: describe_view(browser) == shown)
+
+
+@with_page(company_with_sites)
+def test_unknown_names_in_the_url_are_reported(node, browser):
+    browser.open(node.url + "#service=wbe&member=wbe-1&site=wbe.example&servce=web")
+    for element, text in ("unknown", "Service “wbe” not found"), ("unknown", "unknown key “servce”"), ("member", "Machine not found"), ("site", "Site not found"):
+        wait_for_text(browser, element, text)
+
+
+@with_page(company_with_sites)
+def test_the_focus_survives_a_refresh_and_a_panel(node, browser):
+    focused = "document.activeElement.innerText"
+    browser.open(node.url + "#service=web")
+    browser.until(READY)
+    browser.run("[...document.querySelectorAll('.instances a')].find(one => one.innerText == 'web-2').focus()")
+    node.change("web", "web-3", False, "failing its health check", "failing", 0)
+    wait_for_text(browser, "services-list", "3 of 4")
+    assert browser.run(focused) == "web-2"
+
+    click(browser, ".instances a", "web-2")
+    assert browser.run("document.activeElement.id") == "member"
+    node.change("web", "web-3", True, "", "passing", 0)
+    wait_for_text(browser, "services-list", "4 of 4")
+    click(browser, "#member button", "Close")
+    assert browser.run(focused) == "web-2"
+
+    click(browser, "#sites a", "shop.corp.internal")
+    assert browser.run("document.activeElement.id") == "site"
+    browser.press("Escape")
+    assert browser.run(f"[$('site').hidden, {focused}]") == [True, "shop.corp.internal"]
+
+
+@with_page(night)
+def test_all_times_have_one_format(node, browser):
+    node.report("node_stopped", "info", "web-9", "node web-9 was shut down", "it stopped gracefully at 2027-01-08T15:31:51.073Z")
+    browser.open(node.url + "#member=redis-1")
+    for element, text in ("problems", "at 2027-01-08 15:31:51 UTC"), ("member", "Failed"), ("timeline", "redis-1 failed"), ("sites", "until"):
+        wait_for_text(browser, element, text)
+    rest = re.sub(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC", "", browser.text())
+    assert not re.search(r"\d\d:\d\d:\d\d|\d{4}-\d\d", rest), rest
+
+
+def company_with_slow_store(node):
+    company_with_sites(node)
+    node.members[0]["roles"].append("store")
+    node.stalled["/store"] = threading.Event()
+
+
+@with_page(company_with_slow_store)
+def test_a_slow_request_delays_only_its_own_panel(node, browser):
+    browser.until(f"{READY} && !$('sites').hidden && !$('vips').hidden && sources.datasets.requestedAt", 10)
+    assert browser.text("#verdict") == "Healthy" and "blog" not in browser.text("#facts")
+    node.stalled["/store"].set()
+    wait_for_text(browser, "facts", "blog")
+
+
+@with_page(company_with_sites)
+def test_a_list_that_hangs_is_not_green(node, browser):
+    browser.until(f"{READY} && !$('sites').hidden && {HAS_GREEN_ICON}")
+    node.stalled = {"/ui/summary": threading.Event(), "/ui/sites": threading.Event()}
+    node.happen("user_event", "web-1", "deploy")
+    browser.until("sources.summary.requestedAt && sources.sites.requestedAt")
+    browser.run("sources.summary.requestedAt -= SLOW_MS; sources.sites.requestedAt -= SLOW_MS")
+    wait_for_text(browser, "verdict", "The data has been outdated since")
+    wait_for_text(browser, "sites", "Outdated since")
+    assert not browser.run(HAS_GREEN_ICON) and "Outdated" not in browser.text("#services")
+    assert browser.run(GREEN_MARKS.replace("'.mark'", "'#sites .mark'")) == 0 < browser.run(GREEN_MARKS)
 
 
 @with_page(company_with_sites)
@@ -350,7 +414,7 @@ def test_the_timeline_shows_the_last_15_events(node, browser):
     browser.until(READY)
     rows = "document.querySelectorAll('#timeline time').length"
     assert browser.run(rows) == 15, browser.run(rows)
-    assert "shop.corp.internal" in browser.text("#timeline li:not(.day)"), "the newest event is first"
+    assert "shop.corp.internal" in browser.text("#timeline li"), "the newest event is first"
     browser.run("$('events-more').click()")
     assert browser.run(rows) == len(node.events) and browser.run("$('events-more').hidden")
 
@@ -379,10 +443,10 @@ def test_reboot_is_not_a_failure(node, browser):
 def test_event_that_arrives_twice_stays_in_the_timeline(node, browser):
     """The page can receive an event both from the stream and from a request that was in progress."""
     browser.until("$('link').innerText == 'live'")
-    known = browser.run("newest()")
+    known = browser.run("newestIndex")
     node.shut_down("web-2")
     browser.until("$('timeline').innerText.includes('web-2 was shut down')", 10)
-    browser.run(f"readEvents({known + 1}).then(() => {{ derive(); show(); }})")
+    browser.run(f"readEvents({known + 1}).then(show)")
     assert "web-2 was shut down" in browser.text("#timeline"), browser.text("#timeline")
 
 
@@ -394,10 +458,10 @@ def three(node):
         node.serve("web", f"a{i}", f"10.0.0.{i}:8080")
     node.change_record("a1", "vhosts", "shop.example.org", service="web")
     node.change_record("a1", "host_places", "a1", description="is at 10.0.0.1:9610")
+    node.sites = [make_site("shop.example.org", ("/", "web", "any"))]
     node.fail("a3")
     node.fail("a3-nginx")
-    node.verdict = ("OK", "healthy, but control node a3 (10.0.0.3:9610) has been gone since 2026-12-22 14:19 UTC: start it, or if it is "
-                    "permanently lost, join another machine to replace it")
+    node.headline = ("warning", "All services are available; a3 is down")
 
 
 @with_page(three)
@@ -407,8 +471,8 @@ def test_a_failed_machine_is_shown_as_a_problem(node, browser):
     problems = browser.text("#problems")
     assert browser.run("$('problems').children.length") == 1 and "node a3 is down" in problems, problems
     assert browser.text("#members-count") == "3"
-    assert re.match("web\\s*2 of 3\\s*shop.example.org", browser.text("#services-list")), browser.text("#services-list")
-    assert browser.run("document.querySelector('.site a').href") == "http://shop.example.org/"
+    assert re.match("web\\s*shop.example.org\\s*2 of 3", browser.text("#services-list")), browser.text("#services-list")
+    browser.until("sources.zones.value.length && $('find').placeholder != 'Search'")
     assert browser.run("$('find').placeholder") == "Search, or look up a DNS name such as web.corp.internal"
     output = browser.text("#timeline")
     assert "a3 failed; it served web:8080" in output and "nginx" not in output and "host_places" not in output, output
@@ -422,7 +486,7 @@ def test_every_kind_of_dns_answer_is_explained(node, browser):
     browser.until(READY)
     for kind, expected in ("federation", "nearest data center"), ("secondary", "from its primary"), ("moon", "does not recognize: moon"):
         domain = f"{kind}.corp.internal"
-        node.holder = lambda _, domain=domain, kind=kind: {"name": domain, "zone": "corp.internal", "holder": kind}
+        node.holders[domain] = kind
         browser.run(f"$('find').value = 'why {domain}'; $('find').dispatchEvent(new Event('input'))")
         browser.until(f"$('why').innerText.includes({json.dumps(expected)})")
     assert not browser.complaints, browser.complaints
@@ -497,7 +561,7 @@ def test_hidden_tabs_release_their_connections(node, browser):
         for _ in range(7):
             tabs.append(browser.call("Target.createTarget", url=node.url)["targetId"])
             browser.session = browser.call("Target.attachToTarget", targetId=tabs[-1], flatten=True)["sessionId"]
-            browser.until("typeof loaded !== 'undefined' && loaded && $('link').innerText == 'live'")
+            browser.until("document.readyState == 'complete' && $('link').innerText == 'live'")
         until("the visible tab alone has a stream", lambda: len(node.readers) == 1)
     finally:
         browser.session = first
@@ -517,6 +581,8 @@ def test_the_page_asks_for_a_token_without_a_stream(node, browser):
     assert browser.run("document.cookie") == "", "browsers send it to every port of the host"
     browser.run("sessionStorage.setItem('hivemind', 'old')")
     browser.until("$('problems').innerText.includes('The token is no longer valid')")
+    assert browser.text("#verdict").startswith("The data has been outdated since 20") and browser.run("document.title").startswith("(outdated)")
+    assert browser.run(GREEN_MARKS) == 0 and not browser.run(HAS_GREEN_ICON)
     browser.run(f"$('secret').value = '{node.token}'; $('token').requestSubmit()")
     browser.until("$('link').innerText == 'refreshing every 2 s'")
     node.fail("api-1")
@@ -592,12 +658,13 @@ def test_a_burst_of_events_reloads_only_the_affected_lists(node, browser):
     browser.until("$('link').innerText == 'live'")
     browser.until("traffic.report")
     browser.run("checkedAt = Infinity")  # no periodic reload
+    browser.run("Promise.all(Object.values(sources).map(source => source.read()))")  # and no reload that is scheduled
     browser.requests.clear()
     for i in range(300):
         node.change("web", "web-1", i % 2 == 0, "" if i % 2 == 0 else "draining", "passing", 0)
-    browser.until(f"newest() == {len(node.events)} && /web\\s*3 of 4/.test($('services-list').innerText)")
+    browser.until(f"newestIndex == {len(node.events)} && /web\\s*3 of 4/.test($('services-list').innerText)")
     paths = {re.sub(r"\d+$", "", url.removeprefix(node.url)) for url in browser.requests if url.startswith(node.url)}
-    assert paths <= {"ui/services?since=", "problems", "nginx/sites", "nginx/certificates", "status"}, paths
+    assert paths <= {"ui/services?since=", "ui/summary", "ui/sites", "status"}, paths
 
 
 def test_the_page_works_with_a_real_node():
@@ -629,7 +696,7 @@ def test_the_page_works_with_a_real_node():
             browser.until(f"$('timeline').innerText.includes({json.dumps(sentence)})")
         for name, why in {"web.corp.internal": "The name belongs to service web", "x.dev.corp.internal": "static records of *.dev.corp.internal",
                           "_web._tcp.corp.internal": "The name belongs to service web", "corp.internal": "The name is the zone apex", "shop.corp.internal": "The name is a virtual host of service web",
-                          "node-1.host.corp.internal": "node-1 is a host", "other.corp.internal": "No host, service or virtual host",
+                          "node-1.host.corp.internal": "The name belongs to host node-1", "other.corp.internal": "No host, service or virtual host",
                           "web.example.org": "one of the zone's published tags: public"}.items():
             browser.run(f"$('find').value = '{name}'; $('find').dispatchEvent(new Event('input'))")
             browser.until(f"$('why').innerText.includes({json.dumps(why)})")
@@ -657,7 +724,7 @@ def test_the_page_passes_the_accessibility_audit(node, browser):
     axe = fetch_axe()
     node.traffic["services"] = list_traffic()
     for width, dark, location in ((1280, False, ""), (1280, True, "#member=web-3"), (360, False, "#find=api.corp.internal"),
-                                  (360, True, "#service=web")):
+                                  (360, True, "#service=web&site=shop.corp.internal")):
         browser.resize(width, 900, dark)
         browser.open(node.url + location)
         browser.until("traffic.report")

@@ -1,4 +1,4 @@
-/* Describes events, and derives the failed hosts from them. */
+/* Describes an event in a sentence. */
 
 /* What a host says of the port of a service, with its colour, and what the host does then. */
 const SERVING = {failing: ["bad", "failed the health check for"], closed: ["bad", "is not listening for"], withdrawn: ["rest", "deregistered"], draining: ["rest", "is draining"],
@@ -21,11 +21,10 @@ const RECORDS = new Map([
 
 /* What an event says to a person, as [state, sentence]; null: it is bookkeeping. `known` is what earlier events said of
  * the host, and learns from this one. */
-function tell({kind, host, summary = "", details = {}}, known, sites) {
+function describeEvent({kind, host, summary = "", details = {}}, known) {
     if (details.services) {
         const before = known.ports;
         known.ports = new Map(Object.entries(details.services));
-        known.serves = [...known.ports.keys()].map(port => port.replace(/:\d+$/, ""));
         const changed = [...[...known.ports].filter(([port, state]) => before.get(port) !== state), ...[...before.keys()].filter(port => !known.ports.has(port)).map(port => [port, "withdrawn"])];
         const words = Object.keys(SERVING).filter(word => changed.some(one => one[1] === word));
         return words.length ? [SERVING[words[0]][0], `${host} ${words.map(word => `${SERVING[word][1]} ${changed.filter(one => one[1] === word).map(one => one[0]).join(", ")}`).join("; ")}`] : null;
@@ -39,9 +38,6 @@ function tell({kind, host, summary = "", details = {}}, known, sites) {
     const lost = known.ports.size ? `; it served ${[...known.ports.keys()].join(", ")}` : "";
     if (/^(member_failed|member_stopped|member_left|lite_gone)$/.test(kind)) known.ports = new Map();
     if (details.records) {
-        for (const {scope, key, deleted, service} of details.records) {
-            if (scope === "vhosts") sites[deleted ? "delete" : "set"](key, service);
-        }
         const told = details.records.map(record => RECORDS.get(record.scope)?.(record)).filter(Boolean);
         const omitted = details.omitted_records ? `; ${details.omitted_records.toLocaleString("en")} more ${details.omitted_records === 1 ? "record" : "records"} not shown` : "";
         return told.length ? ["rest", told.join("; ") + omitted] : null;
@@ -53,39 +49,4 @@ function tell({kind, host, summary = "", details = {}}, known, sites) {
         lite_gone: [details.expired ? "bad" : "rest", `${summary}${lost}`],
         epoch_raised: details.epoch === 1 ? ["ok", "The cluster was bootstrapped"] : ["doubt", `The cluster was recovered: ${summary}`],
     }[kind] || (kind === "host_removed" ? null : ["rest", summary]);
-}
-
-/* What events say of hosts: who is gone, and what it was. The control plane forgets a host that failed, and this page is
- * to tell that it is missed. */
-const past = {last: 0, hosts: new Map(), sites: new Map()};
-
-function readHistory() {
-    if (!past.last) Object.assign(past, {hosts: new Map(), sites: new Map()});
-    for (const event of events.values()) {
-        if (event.index <= past.last) continue;
-        const {kind, host, summary = "", time, index} = event;
-        const known = past.hosts.get(host) || {name: host, first: index, addr: "", roles: [], serves: [], ports: new Map()};
-        past.last = index;
-        event.said = tell(event, known, past.sites);
-        known.gone = /^(member_failed|member_stopped)$/.test(kind) || event.details?.expired ? {time: Date.parse(time), index, wasStopped: kind === "member_stopped"}
-            : /^(member_joined|member_left|member_started|lite_kept|lite_gone)$/.test(kind) ? null : known.gone;
-        if (host) past.hosts.set(host, known);
-        if (kind === "user_event" && event.name === "hivemind.forget") for (const name of [event.data, `${event.data}-nginx`]) Object.assign(past.hosts.get(name) || {}, {gone: null});
-        event.text = joinWords([index, host, ...event.said || [], summary, kind]);
-    }
-}
-
-/* The state and the wording for a host that is no longer a member. A graceful stop, as for a reboot, is not a failure. */
-const outageOf = host => host.gone.wasStopped ? {state: "rest", word: "stopped", verb: "was shut down"} : {state: "bad", word: "failed", verb: "failed"};
-
-/* Hosts that failed and are missed: neither are they back, nor does a machine that came later do the same. */
-function findMissed() {
-    const gone = [...past.hosts.values()].filter(host => host.gone && !catalog.hosts.has(host.name) && Date.now() - host.gone.time < MISSED_MS);
-    if (!gone.length) return [];
-    const present = new Map(data.members.map(member => [member.name, member]));
-    const later = [...past.hosts.values()].filter(host => present.has(host.name));
-    return gone.filter(host => !present.has(host.name)).filter(host => {
-        const other = later.findIndex(one => one.first > host.gone.index && host.roles.every(role => present.get(one.name).roles.includes(role)) && host.serves.every(service => one.serves.includes(service)));
-        return other < 0 || !later.splice(other, 1);
-    });
 }

@@ -1,0 +1,26 @@
+/* Rows on demand: the button below a list shows further rows. */
+
+const FIRST_ROWS = {problems: 6, traffic: 5, services: ROWS, events: EVENT_ROWS, sites: TABLE_ROWS, vips: TABLE_ROWS};
+const MORE_ROWS = 5 * ROWS;
+
+const countRows = list => FIRST_ROWS[list] + MORE_ROWS * view.more.filter(one => one === list).length;
+
+function showMore(list, total) {
+    const left = total - countRows(list);
+    $(`${list}-more`).hidden = left <= 0;
+    $(`${list}-more`).textContent = left > MORE_ROWS ? `Show ${MORE_ROWS} more of ${left.toLocaleString("en")}` : `Show ${left} more`;
+}
+
+for (const list of Object.keys(FIRST_ROWS)) {
+    $(`${list}-more`).addEventListener("click", () => navigate({more: [...view.more, list]}, {replaces: true}));
+}
+
+/* Shows the rows of a table that match the search. A table without such rows is hidden. */
+function showTable(list, rows, {keyOf, textOf, makeCells, note = ""}) {
+    const found = matching(rows, textOf);
+    $(list).hidden = found.length === 0;
+    showFreshness(list, sources[list]);
+    $(`${list}-count`).textContent = formatShare(found, rows) + note;
+    fill($(`${list}-list`), found.slice(0, countRows(list)), keyOf, () => make("tr"), (row, one) => row.replaceChildren(...makeCells(one)));
+    showMore(list, found.length);
+}

@@ -1,0 +1,47 @@
+/* The panel of one site: its paths with their instances, its certificate, and all its rules. */
+
+/* Returns {asked, site}, where `site` is undefined for an unknown name, or null while no panel is open. */
+async function readOpenSite() {
+    const asked = view.site;
+    return asked ? {asked, site: (await get(`ui/sites?site=${encodeURIComponent(asked)}`)).sites[0]} : null;
+}
+
+const isUnset = value => value === "" || value === false || value === null || value.length === 0;
+
+/* Shows any JSON value with the keys of the API, so that a new key of sites needs no change here. */
+function makeRules(value) {
+    if (typeof value !== "object") return name(String(value));
+    if (!Array.isArray(value)) {
+        return make("dl", {class: "rules"}, ...Object.entries(value).filter(([, one]) => !isUnset(one))
+            .map(([key, one]) => make("div", {}, make("dt", {}, name(key)), make("dd", {}, makeRules(one)))));
+    }
+    return value.some(one => typeof one === "object") ? make("ul", {}, ...value.map(one => make("li", {}, makeRules(one)))) : name(value.join(", "));
+}
+
+function makePathDetails(site, path) {
+    const {listed, omitted} = Object.hasOwn(site.instances, path.service) ? site.instances[path.service] : {listed: [], omitted: 0};
+    return make("li", {}, makePath(path), path.severity === "ok" ? null : makeState(path),
+        make("ul", {class: "instances"}, ...listed.map(one => makeInstanceRow({...one, state: stateOf(one.severity)}, "member")), ...makeOmittedRows(omitted)));
+}
+
+function makeSiteDetails(site) {
+    const address = `${site.certificate?.state === "valid" ? "https" : "http"}://${site.name}/`;
+    return [makeFacts({State: makeState(site), Certificate: makeCertificate(site.certificate), Address: /^[\w.-]+$/.test(site.name) && make("a", {href: address}, address)}),
+        make("div", {class: "columns"},
+            make("div", {}, make("h3", {}, "Paths and instances"), make("ul", {id: "site-paths"}, ...site.paths.map(path => makePathDetails(site, path))), makePrivateNote(site)),
+            make("div", {id: "site-rules"}, make("h3", {}, "Rules"), makeRules(site.rules)))];
+}
+
+function showSitePanel() {
+    $("site").hidden = !view.site || !sources.status.updatedAt;
+    if ($("site").hidden) return;
+    const {value, error} = sources.site;
+    const isLoaded = value?.asked === view.site;
+    const note = isLoaded ? "Site not found." : error ? `Cannot load the site: ${error.message}` : "Loading";
+    showFreshness("site", sources.site);
+    setParts($("site-title"), name(view.site));
+    fill($("site-details"), [isLoaded && value.site || note], () => 0, () => make("div"),
+        (row, site) => row.replaceChildren(...site === note ? [makeRemark(note)] : makeSiteDetails(site)));
+}
+
+$("site-close").addEventListener("click", () => navigate({site: ""}));

@@ -1,0 +1,40 @@
+/* The table of sites, from GET /ui/sites. */
+
+const SITE_SOURCES = {declared: "site file", announced: "instance", lost: "reserved"};
+const CLIENT_WORDS = new Map([["any", "any client"], ["none", "no client"]]);
+
+const makeRemark = text => text ? make("div", {class: "soft"}, prose(text)) : null;
+const makeState = ({severity, state, reason}) => make("div", {}, ...markedText(stateOf(severity), state), makeRemark(reason));
+
+function makeCertificate(certificate) {
+    if (!certificate) return make("div", {class: "soft"}, "none");
+    const {severity, state, detail, ends} = certificate;
+    const text = {valid: `until ${formatTime(1000 * ends)}`, expired: `expired ${formatTime(1000 * ends)}`, pending: "not issued yet"}[state] ?? state;
+    return make("div", {}, ...markedText(stateOf(severity), text), makeRemark(detail));
+}
+
+/* The prefix, the backend and the clients of a path. */
+function makePath({prefix, service, strip, redirect, clients, login}) {
+    const backend = redirect ? ["redirect to ", name(redirect)] : [service && link("service", service), strip ? " (without the prefix)" : ""];
+    return make("div", {class: "path"}, make("code", {}, name(prefix)), make("span", {}, ...backend),
+        make("span", {}, name(clients.map(one => CLIENT_WORDS.get(one) ?? one).join(", ")),
+            ...login ? [", login at ", link("service", login)] : []));
+}
+
+const makePrivateNote = site => makeRemark(site.private_name ? "Private name: an nginx with a private address refuses public peers" : "");
+
+function makeSiteCells(site) {
+    const cell = (label, ...parts) => make("td", {"data-label": label}, make("div", {}, ...parts));
+    return [make("th", {scope: "row"}, link("site", site.name)), cell("State", makeState(site)), cell("Paths", ...site.paths.map(makePath), makePrivateNote(site)),
+        cell("Source", SITE_SOURCES[site.source] ?? site.source), cell("Certificate", makeCertificate(site.certificate))];
+}
+
+const siteText = site => joinWords([site.name, site.state, ...site.paths.flatMap(path => [path.prefix, path.service, path.redirect, path.login, ...path.clients])]);
+
+/* Rows that need attention come first. */
+function showSites() {
+    const list = sources.sites.value;
+    list.sorted ??= sorted(list.sites, one => `${rank(stateOf(one.severity))} ${rank(stateOf(one.certificate?.severity ?? "ok"))} ${one.name}`);
+    showTable("sites", list.sorted, {keyOf: one => one.name, textOf: siteText, makeCells: makeSiteCells,
+        note: list.omitted ? `, and ${list.omitted.toLocaleString("en")} not listed` : ""});
+}

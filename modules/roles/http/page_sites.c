@@ -1,0 +1,202 @@
+/* GET /ui/sites: the sites with their states, for the web UI. */
+#include "modules/roles/http/api.h"
+#include "modules/roles/http/route_table.h"
+#include "modules/roles/http/site_certificates.h"
+#include "modules/roles/http/site_report.h"
+#include "modules/roles/http/survey_request.h"
+#include "modules/sites/files/site_operation.h"
+#include "ngx_hivemind/protocol/requests.h"
+
+#include <hivemind/json.h>
+#include <hivemind/sites.h>
+#include <hivemind/system.h>
+
+/* The list has at most this many sites that work, and as many other sites. */
+static constexpr size_t SITES_MAX = 5000;
+/* Each request holds the list of all sites. */
+static constexpr size_t REQUESTS_MAX = 16;
+static constexpr uint32_t NGINX_TIMEOUT_MS = 2000;
+
+enum stage : uint8_t { STAGE_INVENTORY, STAGE_SURVEY, STAGE_CERTIFICATES };
+
+struct sites_request {
+    struct hm_http_api *api;
+    enum stage stage;
+    struct hm_site_operation operation;
+    const struct hm_listed_site *detailed; /* null: the request is for all sites */
+    struct hm_cluster_survey survey;
+    struct hm_site_report report;
+    json_t *certificates; /* null: unknown */
+};
+
+static void free_request(void *own)
+{
+    struct sites_request *request = own;
+    request->api->page_site_request_count--;
+    hm_site_report_fini(&request->report);
+    hm_cluster_survey_fini(&request->survey);
+    hm_site_operation_fini(&request->operation);
+    json_decref(request->certificates);
+}
+
+/* ---- the response ---- */
+
+static json_t *describe_site(const struct sites_request *request,
+                             const struct hm_listed_site *entry)
+{
+    json_t *site = hm_site_report_describe(&request->report, entry);
+    json_object_set_new(
+        site, "certificate",
+        hm_site_certificates_describe(request->certificates, entry->site.name, hm_wall_ms()));
+    return site;
+}
+
+static json_t *list_sites(const struct sites_request *request)
+{
+    const struct hm_site_inventory *inventory = &request->operation.inventory;
+    json_t *sites = json_array();
+    size_t working_count = 0;
+    size_t other_count = 0;
+    HM_EACH(inventory->entries, inventory->count, entry) {
+        json_auto_t *site = describe_site(request, entry);
+        bool works = hm_severity_parse(hm_json_text_at(site, "severity")) == HM_SEVERITY_OK;
+        size_t *count = works ? &working_count : &other_count;
+        if (++*count <= SITES_MAX) {
+            json_array_append(sites, site);
+        }
+    }
+    return json_pack("{s:o, s:o}", "sites", sites, "omitted",
+                     hm_json_number(inventory->count - json_array_size(sites)));
+}
+
+static json_t *describe_details(const struct sites_request *request)
+{
+    json_t *site = describe_site(request, request->detailed);
+    json_object_set_new(site, "rules",
+                        hm_site_inventory_describe(&request->operation.inventory, request->detailed,
+                                                   request->report.guards));
+    json_object_set(site, "instances", request->report.instances);
+    return json_pack("{s:[o], s:i}", "sites", site, "omitted", 0);
+}
+
+static void respond_sites(struct hm_http_call *call)
+{
+    const struct sites_request *request = call->own;
+    hm_http_respond(call, 200, request->detailed ? describe_details(request) : list_sites(request));
+}
+
+/* ---- the stages ---- */
+
+static void add_page(struct hm_http_call *call, const struct hm_instances_reply *page)
+{
+    struct sites_request *request = call->own;
+    hm_service_survey_add_page(&request->survey.services, page);
+    hm_site_report_add_page(&request->report, page);
+}
+
+static void continue_survey(struct hm_http_call *call, const struct hm_message *reply)
+{
+    struct sites_request *request = call->own;
+    if (!hm_http_survey_continue(call, reply, &request->survey, add_page)) {
+        return;
+    }
+    hm_site_report_add_survey(&request->report, &request->survey, hm_wall_ms());
+    if (request->report.proxies == HM_PROXIES_RUNNING) {
+        request->stage = STAGE_CERTIFICATES;
+        hm_http_query(call,
+                      &HM_MSG(role_call, .role = hm_name_of(HM_NGINX_ROLE),
+                              .number = HM_NGINX_REQUEST_CERTIFICATES,
+                              .timeout_ms = NGINX_TIMEOUT_MS),
+                      0);
+        return;
+    }
+    if (request->report.proxies == HM_PROXIES_ABSENT) {
+        request->certificates = json_object();
+    }
+    respond_sites(call);
+}
+
+static void use_inventory(struct hm_http_call *call)
+{
+    struct sites_request *request = call->own;
+    const struct hm_site_inventory *inventory = &request->operation.inventory;
+    const char *name = hm_conf_text(call->values, "site");
+    if (name) {
+        request->detailed =
+            hm_site_inventory_find(inventory, hm_site_copy_name(&call->arena, name));
+    }
+    if (name ? !request->detailed : inventory->count == 0) {
+        hm_http_respond(call, 200, json_pack("{s:[], s:i}", "sites", "omitted", 0));
+        return;
+    }
+    hm_site_report_init(&request->report, inventory, request->detailed);
+    request->stage = STAGE_SURVEY;
+    continue_survey(call, nullptr);
+}
+
+static void continue_inventory(struct hm_http_call *call, const struct hm_message *reply)
+{
+    struct sites_request *request = call->own;
+    struct hm_site_operation *operation = &request->operation;
+    struct hm_site_query query;
+    if (reply) {
+        HM_ASSERT(reply->kind == HM_MSG_answer);
+        hm_site_operation_input(operation, &reply->answer);
+    }
+    if (hm_site_operation_next(operation, &query)) {
+        hm_http_query_role(call, "control", query.number, query.body, query.wait_ms);
+    } else if (operation->status != HM_OK) {
+        hm_http_refuse_status(call, operation->status, hm_buf_view(&operation->error));
+    } else {
+        use_inventory(call);
+    }
+}
+
+static void start_request(struct hm_http_call *call)
+{
+    if (call->api->page_site_request_count == REQUESTS_MAX) {
+        hm_http_refuse(call, 429, "too many concurrent requests for /ui/sites; retry later");
+        return;
+    }
+    struct sites_request *request = hm_arena_alloc(&call->arena, 1, sizeof *request);
+    request->api = call->api;
+    request->api->page_site_request_count++;
+    request->operation.verb = HM_SITE_VERB_READ;
+    call->own = request;
+    call->free_user_data = free_request;
+    continue_inventory(call, nullptr);
+}
+
+static void get_page_sites(struct hm_http_call *call, const struct hm_message *reply)
+{
+    struct sites_request *request = call->own;
+    if (!reply) {
+        start_request(call);
+    } else if (request->stage == STAGE_INVENTORY) {
+        continue_inventory(call, reply);
+    } else if (request->stage == STAGE_SURVEY) {
+        continue_survey(call, reply);
+    } else {
+        if (reply->kind == HM_MSG_answer && reply->answer.status == HM_OK) {
+            request->certificates = hm_site_certificates_read(reply->answer.data);
+        }
+        respond_sites(call);
+    }
+}
+
+static const struct hm_conf_key keys[] = {
+    {"site", HM_CONF_TEXT, .absent = "all sites",
+     .help = "list only this site, with all its rules and the instances that serve it"},
+};
+
+const struct hm_http_route hm_http_get_page_sites = {
+    .method = "GET",
+    .path = "/ui/sites",
+    .right = HM_HTTP_READ,
+    .help = "list the sites with their states, for the web UI. This path is not a stable "
+            "interface; other clients should use /sites",
+    .parameters = {keys, HM_COUNT(keys), "Request parameters."},
+    .handle = get_page_sites,
+    .example = "$URL/ui/sites?site=old.corp.internal",
+    .answer = "{\"sites\": [], \"omitted\": 0}",
+};

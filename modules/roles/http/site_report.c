@@ -1,0 +1,276 @@
+#include "modules/roles/http/site_report.h"
+
+#include "core/programs/hivemind/output/json.h"
+#include "core/service/availability_text.h"
+
+static constexpr size_t INSTANCES_MAX = 200; /* listed for each service of a site */
+
+/* ---- the services of the sites ---- */
+
+static struct hm_service_availability *find_service(const struct hm_site_report *report,
+                                                    const struct hm_name *name)
+{
+    const json_t *position = json_object_get(report->service_positions, hm_name_lower(name).text);
+    return position ? &report->services[json_integer_value(position)] : nullptr;
+}
+
+static void add_use(struct hm_site_report *report, const struct hm_name_rules *rules,
+                    const struct hm_name *name)
+{
+    if (!find_service(report, name)) {
+        json_object_set_new_nocheck(report->service_positions, hm_name_lower(name).text,
+                                    hm_json_number(report->service_count));
+        HM_APPEND(report->services, report->service_count) = (struct hm_service_availability){};
+    }
+    struct hm_service_availability *service = find_service(report, name);
+    const struct hm_destination destination = hm_name_rules_destination(rules, name);
+    if (destination.traits & HM_SITE_DECLARED) {
+        hm_service_availability_declare(service, rules->site.name,
+                                        destination.name.size ? HM_SITE_ROLE_SITE
+                                                              : HM_SITE_ROLE_ROUTE);
+    }
+    hm_service_availability_grant(service, rules->site.name, destination.traits);
+    if (hm_bytes_equal(rules->site.name, report->detailed.site.name)) {
+        json_object_set_new_nocheck(report->instances, hm_name_lower(name).text,
+                                    json_pack("{s:[], s:i}", "listed", "omitted", 0));
+    }
+}
+
+static void add_uses(struct hm_site_report *report, const struct hm_listed_site *entry)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_name_rules rules = hm_site_inventory_rules(report->inventory, entry, &arena);
+    if (rules.target.size) {
+        return;
+    }
+    add_use(report, &rules, &rules.site.service);
+    HM_EACH(rules.site.routes, rules.site.routes_count, route) {
+        if (route->service.size) {
+            add_use(report, &rules, &route->service);
+        }
+    }
+    const struct hm_site_login *login;
+    for (size_t cursor = 0; (login = hm_site_next_login(&rules.site, &cursor));) {
+        add_use(report, &rules, &login->service);
+    }
+}
+
+void hm_site_report_init(struct hm_site_report *report, const struct hm_site_inventory *inventory,
+                         const struct hm_listed_site *detailed)
+{
+    *report = (struct hm_site_report){.inventory = inventory,
+                                      .guards = hm_site_inventory_list_guards(inventory),
+                                      .service_positions = json_object(),
+                                      .instances = json_object()};
+    if (detailed) {
+        report->detailed = hm_site_inventory_rules(inventory, detailed, &report->arena);
+    }
+    HM_EACH(inventory->entries, inventory->count, entry) {
+        add_uses(report, entry);
+    }
+}
+
+void hm_site_report_fini(struct hm_site_report *report)
+{
+    HM_FREE_ALL(report->services, report->service_count, service,
+                hm_service_availability_fini(service));
+    json_decref(report->guards);
+    json_decref(report->service_positions);
+    json_decref(report->instances);
+    json_decref(report->errors);
+    hm_arena_fini(&report->arena);
+}
+
+/* ---- the state of the cluster ---- */
+
+static void list_instance(const struct hm_site_report *report,
+                          const struct hm_instance_view *instance, bool is_service_declared)
+{
+    json_t *list = json_object_get(report->instances, hm_name_lower(&instance->service).text);
+    if (!list) {
+        return;
+    }
+    const struct hm_destination destination =
+        hm_name_rules_destination(&report->detailed, &instance->service);
+    const struct hm_instance_scope scope =
+        hm_instance_scope_of(instance->tags, instance->tags_count, instance->vhosts,
+                             instance->vhosts_count, is_service_declared);
+    if (!hm_instance_serves(&scope, &destination)) {
+        return;
+    }
+    json_t *listed = json_object_get(list, "listed");
+    json_t *omitted = json_object_get(list, "omitted");
+    if (json_array_size(listed) == INSTANCES_MAX) {
+        json_integer_set(omitted, json_integer_value(omitted) + 1);
+        return;
+    }
+    json_array_append_new(listed,
+                          json_pack("{s:o, s:o, s:s, s:o}", "host", hm_json_name(&instance->host),
+                                    "addr", hm_json_addr(&instance->addr), "severity",
+                                    hm_severity_name(hm_severity_of_instance(instance)), "reason",
+                                    hm_json_text(instance->reason)));
+}
+
+void hm_site_report_add_page(struct hm_site_report *report, const struct hm_instances_reply *page)
+{
+    HM_EACH(page->instances, page->instances_count, instance) {
+        struct hm_service_availability *service = find_service(report, &instance->service);
+        if (service) {
+            const struct hm_instance_facts facts = hm_instance_facts_of_view(instance);
+            struct hm_split split;
+            (void)hm_split_read(instance->split, &split, nullptr);
+            hm_service_availability_add(service, &facts, &split);
+            list_instance(report, instance, service->is_declared);
+        }
+    }
+}
+
+void hm_site_report_add_survey(struct hm_site_report *report, struct hm_cluster_survey *survey,
+                               uint64_t now_ms)
+{
+    const struct hm_bytes errors = survey->service_errors;
+    report->proxies = hm_proxy_state_find(survey, now_ms);
+    report->has_instances = !survey->errors[HM_SURVEY_SERVICES];
+    report->errors =
+        errors.size ? json_loadb((const char *)errors.data, errors.size, 0, nullptr) : nullptr;
+}
+
+/* ---- states ---- */
+
+/* The texts are static. */
+struct state {
+    enum hm_severity severity;
+    const char *text;
+    const char *reason;
+};
+
+static struct state judge_service(const struct hm_site_report *report,
+                                  const struct hm_name_rules *rules, const struct hm_name *name)
+{
+    if (!report->has_instances) {
+        return (struct state){HM_SEVERITY_WARNING, "unknown", "cannot list the instances"};
+    }
+    const struct hm_availability result =
+        hm_service_availability_of(find_service(report, name), rules->site.name);
+    enum hm_severity severity = hm_severity_of_verdict(result.verdict, result.cause);
+    if (result.verdict == HM_VERDICT_UNAVAILABLE) {
+        return (struct state){severity, "unavailable", hm_cause_text(result.cause)};
+    }
+    if (json_object_get(json_object_get(report->errors, "failing"), hm_name_lower(name).text)) {
+        return (struct state){HM_SEVERITY_WARNING, "errors", "the service returns errors"};
+    }
+    if (result.verdict == HM_VERDICT_FALLBACK) {
+        return (struct state){severity, "degraded", "the preferred instances are not available"};
+    }
+    return (struct state){severity, "available", ""};
+}
+
+static struct state judge_backend(const struct hm_site_report *report,
+                                  const struct hm_name_rules *rules, struct hm_bytes path)
+{
+    const struct hm_site_declaration *site = &rules->site;
+    if (rules->target.size || hm_site_find_redirect(site, path)) {
+        return (struct state){HM_SEVERITY_OK, "redirects", ""};
+    }
+    const struct state state =
+        judge_service(report, rules, hm_site_service_of(site, hm_site_find_route(site, path)));
+    const struct hm_site_login *login = hm_site_find_login(site, path).login;
+    if (!login || !report->has_instances || state.severity == HM_SEVERITY_CRITICAL) {
+        return state;
+    }
+    const struct hm_availability result =
+        hm_service_availability_of(find_service(report, &login->service), site->name);
+    if (result.verdict == HM_VERDICT_UNAVAILABLE) {
+        return (struct state){HM_SEVERITY_CRITICAL, "login unavailable",
+                              hm_cause_text(result.cause)};
+    }
+    return state;
+}
+
+static struct state judge_path(const struct hm_site_report *report,
+                               const struct hm_name_rules *rules, struct hm_bytes path)
+{
+    static const struct state proxy_states[] = {
+        [HM_PROXIES_UNRESPONSIVE] = {HM_SEVERITY_WARNING, "unknown", "nginx does not respond"},
+        [HM_PROXIES_DOWN] = {HM_SEVERITY_CRITICAL, "down", "no nginx is running: start nginx"},
+        [HM_PROXIES_ABSENT] = {HM_SEVERITY_INFO, "no nginx", "no nginx node serves sites"},
+        [HM_PROXIES_UNKNOWN] = {HM_SEVERITY_WARNING, "unknown", "cannot list the nginx nodes"},
+    };
+    const struct state backend = judge_backend(report, rules, path);
+    const struct state *proxy = &proxy_states[report->proxies];
+    bool is_proxy_cause =
+        report->proxies != HM_PROXIES_RUNNING && proxy->severity >= backend.severity;
+    return is_proxy_cause ? *proxy : backend;
+}
+
+/* A site whose root works is at most degraded. */
+static struct state judge_site(const struct hm_site_report *report,
+                               const struct hm_listed_site *entry,
+                               const struct hm_name_rules *rules)
+{
+    if (entry->source == HM_SITE_SOURCE_RESERVED) {
+        return (struct state){HM_SEVERITY_INFO, "reserved", "its instances were deregistered"};
+    }
+    const struct state root = judge_path(report, rules, hm_bytes_of_text("/"));
+    if (root.severity != HM_SEVERITY_OK) {
+        return root;
+    }
+    HM_EACH(rules->site.routes, rules->site.routes_count, route) {
+        if (judge_path(report, rules, route->prefix).severity != HM_SEVERITY_OK) {
+            return (struct state){HM_SEVERITY_WARNING, "degraded", "a route does not work fully"};
+        }
+    }
+    return root;
+}
+
+/* ---- JSON ---- */
+
+static json_t *describe_state(struct state state)
+{
+    return json_pack("{s:s, s:s, s:s}", "severity", hm_severity_name(state.severity), "state",
+                     state.text, "reason", state.reason);
+}
+
+static json_t *describe_path(const struct hm_site_report *report, const struct hm_name_rules *rules,
+                             struct hm_bytes path)
+{
+    const struct hm_site_declaration *site = &rules->site;
+    const struct hm_declared_route *route = hm_site_find_route(site, path);
+    const struct hm_declared_route *redirect = hm_site_find_redirect(site, path);
+    const struct hm_site_login *login = hm_site_find_login(site, path).login;
+    const struct hm_bytes target =
+        redirect && !rules->target.size ? redirect->redirect : rules->target;
+    HM_LOCAL(hm_buf, clients);
+    hm_name_rules_find_clients(rules, report->guards, path, &clients);
+    json_t *json = describe_state(judge_path(report, rules, path));
+    json_object_update_new(
+        json, json_pack("{s:o, s:s, s:b, s:o, s:o, s:s}", "prefix", hm_json_text(path), "service",
+                        target.size ? "" : hm_site_service_of(site, route)->text, "strip",
+                        route && route->strip, "redirect", hm_json_text(target), "clients",
+                        hm_site_allow_to_json(hm_buf_view(&clients)), "login",
+                        login ? login->service.text : ""));
+    return json;
+}
+
+json_t *hm_site_report_describe(const struct hm_site_report *report,
+                                const struct hm_listed_site *entry)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_name_rules rules = hm_site_inventory_rules(report->inventory, entry, &arena);
+    json_t *paths = json_pack("[o]", describe_path(report, &rules, hm_bytes_of_text("/")));
+    HM_EACH(rules.site.routes, rules.site.routes_count, route) {
+        json_array_append_new(paths, describe_path(report, &rules, route->prefix));
+    }
+    struct hm_bytes guards = hm_name_rules_guards(&rules, report->guards);
+    for (struct hm_guard guard; hm_guards_next(&guards, &guard);) {
+        if (!hm_text_is(guard.prefix, "/")) {
+            json_array_append_new(paths, describe_path(report, &rules, guard.prefix));
+        }
+    }
+    json_t *json = describe_state(judge_site(report, entry, &rules));
+    json_object_update_new(json,
+                           json_pack("{s:o, s:s, s:b, s:o}", "name", hm_json_text(entry->site.name),
+                                     "source", hm_site_source_name(entry->source), "private_name",
+                                     hm_name_rules_refuse_public_peers(&rules), "paths", paths));
+    return json;
+}
