@@ -300,17 +300,20 @@ void hm_participant_keep(struct hm_participant *participant, struct hm_log_reten
 }
 
 enum hm_status hm_participant_recover(struct hm_participant *participant, hm_ms now,
-                                      uint64_t generation, const struct hm_submission *submission)
+                                      uint64_t generation, const struct hm_bytes *requests,
+                                      size_t count)
 {
-    HM_LOCAL(hm_buf, body);
     if (participant->broken) {
         return HM_DAMAGED;
     }
-    if (submission) {
+    struct hm_buf *bodies = hm_alloc(count + 1, sizeof *bodies);
+    for (size_t i = 0; i < count; i++) {
         /* No timestamp, because there is no majority of clocks to check the local clock against. */
-        hm_message_encode(&body, &HM_MSG(log_request, .request = submission->request));
+        hm_message_encode(&bodies[i], &HM_MSG(log_request, .request = requests[i]));
     }
-    return hm_raft_recover(participant->raft, now, generation, hm_buf_view(&body));
+    enum hm_status status = hm_raft_recover(participant->raft, now, generation, bodies, count);
+    HM_FREE_ALL(bodies, count, body, hm_buf_fini(body));
+    return status;
 }
 
 /* ---- snapshots ---- */

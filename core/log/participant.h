@@ -93,11 +93,10 @@ HM_MUST_USE enum hm_status hm_participant_read(struct hm_participant *participan
 /* Changes the retention limits, which must be the same on all participants. */
 void hm_participant_keep(struct hm_participant *participant, struct hm_log_retention keep);
 
-/* Like hm_raft_recover. Appends the request in `submission`, if not NULL, and ignores its
- * session, seq and token. */
+/* Like hm_raft_recover. Appends the encoded `requests`, without a session. */
 HM_MUST_USE enum hm_status hm_participant_recover(struct hm_participant *participant, hm_ms now,
                                                   uint64_t generation,
-                                                  const struct hm_submission *submission);
+                                                  const struct hm_bytes *requests, size_t count);
 
 /* Synchronously compacts the log with a snapshot that includes the retained entries. Errors as
  * for hm_raft_compact. */

@@ -30,6 +30,7 @@ state_sources = files(
   'sites/declared_guards.c',
   'sites/declared_sites.c',
   'sites/obsolete_rules.c',
+  'sites/restore_records.c',
   'sites/site_batch.c',
   'sites/site_changes.c',
   'sites/site_preview.c',

@@ -252,7 +252,7 @@ static bool is_of_generation(struct hm_raft *raft, const struct hm_peer *from,
 }
 
 enum hm_status hm_raft_recover(struct hm_raft *raft, hm_ms now, uint64_t generation,
-                               struct hm_bytes body)
+                               const struct hm_buf *bodies, size_t count)
 {
     raft->now = hm_max(now, raft->now);
     if (raft->failed) {
@@ -264,7 +264,7 @@ enum hm_status hm_raft_recover(struct hm_raft *raft, hm_ms now, uint64_t generat
     if (raft->voters_count == 0 || raft->installing || raft->term + 2 >= RAFT_NUMBER_MAX) {
         return HM_NOT_READY;
     }
-    if (body.size > HM_RAFT_ENTRY_BYTES_MAX) {
+    if (HM_FIND(bodies, count, body, body->size > HM_RAFT_ENTRY_BYTES_MAX)) {
         return HM_TOO_LARGE;
     }
     struct hm_voter self = {
@@ -278,8 +278,8 @@ enum hm_status hm_raft_recover(struct hm_raft *raft, hm_ms now, uint64_t generat
     raft->hard_dirty = true;
     raft_save_hard_state(raft);
     raft_append(raft, HM_RAFT_VOTERS, hm_buf_view(&voters));
-    if (body.size) {
-        raft_append(raft, HM_RAFT_REQUEST, body);
+    HM_EACH(bodies, count, body) {
+        raft_append(raft, HM_RAFT_REQUEST, hm_buf_view(body));
     }
     raft_voters_reload(raft);
     raft_restart_timer(raft);

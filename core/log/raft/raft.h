@@ -122,12 +122,12 @@ HM_MUST_USE enum hm_status hm_raft_bootstrap_with(struct hm_raft *raft, hm_ms no
 /* Recovers from the permanent loss of quorum by making this node the only voter in a new
  * generation of the log. The upper 32 bits of `generation` must exceed those of every earlier
  * generation; the lower 32 bits are random. Retains all entries, even uncommitted ones, and
- * appends `body`, an encoded log_request, unless it is empty. Nodes in the new generation ignore
- * messages from the old generation. After a crash before the change is durable, the log is
- * unchanged or can be recovered again. Errors: HM_STALE (generation too low), HM_NOT_READY (no
- * log, or a snapshot is being installed), HM_TOO_LARGE, HM_IO. */
+ * appends `bodies`, which are encoded log_requests and are committed together. Nodes in the new
+ * generation ignore messages from the old generation. After a crash before the change is durable,
+ * the log is unchanged or can be recovered again. Errors: HM_STALE (generation too low),
+ * HM_NOT_READY (no log, or a snapshot is being installed), HM_TOO_LARGE, HM_IO. */
 HM_MUST_USE enum hm_status hm_raft_recover(struct hm_raft *raft, hm_ms now, uint64_t generation,
-                                           struct hm_bytes body);
+                                           const struct hm_buf *bodies, size_t count);
 /* Returns the generation of the log, or 0 if the log was never recovered. */
 uint64_t hm_raft_generation(const struct hm_raft *raft);
 /* Returns the sender's generation for a Raft message, or 0 for any other message. */

@@ -15,6 +15,8 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
+#include "core/state/retained_events.h"
+#include "core/state/sites/restore_records.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -44,6 +46,7 @@ struct hm_recovery {
     struct hm_generation_claim claim;
     struct hm_generation_claim stray; /* a member that has not followed the restore */
     hm_ms claim_log_at;               /* earliest time to log the next claim */
+    hm_ms correct_at; /* earliest time for the next correction of a provisional marker */
     /* The control nodes from before a restore, which the backup may lack. Retained until the
      * next start. */
     struct hm_addr former_controls[HM_NODE_KNOWN_MAX];
@@ -320,9 +323,15 @@ static enum hm_status begin_generation(struct hm_node *node, uint64_t epoch)
                       &HM_MSG(request_recover, .epoch = epoch, .history = history,
                               .survivor = hm_peers_own_member(node, roles),
                               .key = {hm_node_own_key(node)->public_key, HM_PUBLIC_KEY_BYTES}));
-    struct hm_submission submission = {.request = hm_buf_view(&body)};
+    HM_LOCAL(hm_buf, marker);
+    hm_restore_marker_write_request(&(struct hm_restore_marker){generation, node->view->state_epoch,
+                                                                node->view->state_position,
+                                                                .is_provisional = true},
+                                    &marker);
+    const struct hm_bytes requests[] = {hm_buf_view(&body), hm_buf_view(&marker)};
+    const size_t count = HM_COUNT(requests);
     enum hm_status status =
-        hm_participant_recover(node->control.log, node->now, generation, &submission);
+        hm_participant_recover(node->control.log, node->now, generation, requests, count);
     for (size_t i = 0; status == HM_OK && i < hm_named_logs_count(node); i++) {
         struct hm_named_log *named = hm_named_logs_all(node)[i];
         enum hm_status one = hm_named_logs_recover(node, named, generation);
@@ -519,11 +528,50 @@ void hm_recovery_on_rejoin(struct hm_node *node, const struct hm_request *reques
     hm_phase_end(node, HM_PHASE_STOPPING, HM_STALE, node->now, "rejoins");
 }
 
+/* ---- the marker of a recovery ---- */
+
+/* Sets the position of a marker to the event before its recovery, if that event is retained. */
+static void find_position(const struct hm_state *state, struct hm_restore_marker *marker)
+{
+    const struct hm_event *first = hm_state_event(state, marker->index);
+    const struct hm_event *previous = first;
+    while (previous && previous->epoch == first->epoch) {
+        first = previous;
+        previous = hm_state_event(state, first->index - 1);
+    }
+    if (previous) {
+        marker->epoch = previous->epoch;
+        marker->position = first->state_position - 1;
+    }
+}
+
+static void correct_markers(struct hm_node *node)
+{
+    if (node->now < node->recovery->correct_at) {
+        return;
+    }
+    struct hm_restore_marker marker;
+    for (size_t cursor = 0; hm_restore_marker_next(&node->view->records, &cursor, &marker);) {
+        if (!marker.is_provisional) {
+            continue;
+        }
+        HM_LOCAL(hm_buf, request);
+        find_position(node->control.state, &marker);
+        marker.is_provisional = false;
+        hm_restore_marker_write_request(&marker, &request);
+        (void)!hm_participant_propose(
+            node->control.log, node->now,
+            &(struct hm_submission){.session = node->id, .request = hm_buf_view(&request)});
+        node->recovery->correct_at = node->now + ANNOUNCE_INTERVAL_MS;
+    }
+}
+
 static void tick_recovery(struct hm_node *node)
 {
     note_quorum(node);
     if (hm_raft_role(node->control.raft) == HM_RAFT_LEADER) {
         notify_generation(node);
+        correct_markers(node);
     }
 }
 

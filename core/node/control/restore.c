@@ -11,6 +11,7 @@
 #include "core/service/lost_instance.h"
 #include "core/state/authorization/authorization.h"
 #include "core/state/membership/feature_hold.h"
+#include "core/state/sites/restore_records.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -226,6 +227,7 @@ struct restore_job {
     struct hm_member survivor; /* the record of the restored node */
     uint64_t epoch;
     uint64_t generation;
+    struct hm_restore_marker marker;
 };
 
 static enum hm_status write_file(const struct restore_job *restoring, const char *name,
@@ -271,11 +273,13 @@ static enum hm_status restore_log(const struct restore_job *restoring,
     hm_message_encode(&recover, &HM_MSG(request_recover, .epoch = restoring->epoch,
                                         .history = config->history, .survivor = restoring->survivor,
                                         .key = {config->public_key, sizeof config->public_key}));
-    struct hm_submission submission = {.request = hm_buf_view(&recover)};
+    HM_LOCAL(hm_buf, marker);
+    hm_restore_marker_write_request(&restoring->marker, &marker);
+    const struct hm_bytes requests[] = {hm_buf_view(&recover), hm_buf_view(&marker)};
     enum hm_status status = hm_logs_begin(restoring->logs, 0, log->log, &snapshot);
     if (status == HM_OK) {
-        status = hm_participant_recover(participant, 0, restoring->generation,
-                                        log->log ? NULL : &submission);
+        status = hm_participant_recover(participant, 0, restoring->generation, requests,
+                                        log->log ? 0 : HM_COUNT(requests));
     }
     return status == HM_OK ? write_logs(restoring) : status;
 }
@@ -448,6 +452,9 @@ enum hm_status hm_restore(const struct hm_restore_config *config, struct hm_back
                                         hm_restore_epoch(&check->file.head, config->known_epoch)};
     restoring.generation = restoring.epoch << 32 | chance;
     restoring.survivor = config->self;
+    const struct hm_view *view = hm_state_view(check->state);
+    restoring.marker =
+        (struct hm_restore_marker){restoring.generation, view->state_epoch, view->state_position};
     hm_upgrade_hold_add_to_backup(check, &config->self, restoring.generation);
     hm_feature_hold_lower_level(check->state, &restoring.survivor);
     restoring.logs = hm_logs_new(&(struct hm_logs_config){

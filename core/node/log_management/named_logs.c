@@ -179,7 +179,8 @@ static void bootstrap_if_voter(struct hm_node *node, struct hm_named_log *named,
 enum hm_status hm_named_logs_recover(struct hm_node *node, struct hm_named_log *named,
                                      uint64_t generation)
 {
-    enum hm_status status = hm_participant_recover(named->participant, node->now, generation, NULL);
+    enum hm_status status =
+        hm_participant_recover(named->participant, node->now, generation, NULL, 0);
     if (status == HM_OK) {
         named->recovered = hm_raft_last_index(named->selection.raft);
     }

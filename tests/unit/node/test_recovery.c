@@ -1,4 +1,5 @@
 /* Tests recovery of the control plane by a control node that has a slow disk. */
+#include "core/state/sites/restore_records.h"
 #include "tests/unit/journal_disk.h"
 #include "tests/unit/node_cluster.h"
 
@@ -172,6 +173,28 @@ TEST(test_a_recovery_is_reported_when_it_is_durable)
     assert_int_equal(hm_node_generation(survivor.node) >> 32, 1 + HM_EPOCH_RECOVERY);
     tick_for(&survivor, 3000);
     assert_int_equal(hm_node_view(survivor.node)->epoch, 1 + HM_EPOCH_RECOVERY);
+    end(&survivor);
+}
+
+TEST(the_marker_of_a_recovery_gets_the_last_position_of_the_log)
+{
+    struct survivor survivor;
+    begin(&survivor);
+    kill_survivor(&survivor);
+    boot_survivor(&survivor);
+    request_recovery(&survivor);
+    const uint64_t position = hm_node_view(survivor.node)->state_position;
+    kill_survivor(&survivor);
+    boot_survivor(&survivor);
+    assert_true(hm_node_view(survivor.node)->state_position < position);
+    request_recovery(&survivor);
+    tick_for(&survivor, 3000);
+    const struct hm_restore_marker marker =
+        hm_restore_marker_newest(&hm_node_view(survivor.node)->records);
+    assert_int_equal(marker.generation, hm_node_generation(survivor.node));
+    assert_int_equal(marker.epoch, HM_EPOCH_FIRST + HM_EPOCH_RECOVERY);
+    assert_int_equal(marker.position, position);
+    assert_false(marker.is_provisional);
     end(&survivor);
 }
 
