@@ -105,6 +105,19 @@ void hm_split_describe(const struct hm_split *split, struct hm_buf *out)
     }
 }
 
+void hm_split_write_command(const char *service, const struct hm_split *split, struct hm_buf *out)
+{
+    bool resembles_option = HM_FIND(split->shares, split->count, share, share->tag.text[0] == '-');
+    const char *option = "";
+    if (split->count == 0) {
+        option = "--clear";
+    } else if (resembles_option) {
+        option = "-- ";
+    }
+    hm_buf_printf(out, "hivemind split %s %s", service, option);
+    hm_split_describe(split, out);
+}
+
 struct hm_message hm_split_query(const struct hm_name *service, uint32_t timeout_ms,
                                  struct hm_arena *arena)
 {

@@ -24,6 +24,21 @@ enum hm_site_request {
      * /sites. For a refused change, the object instead has `status`, `reason`, and `change`, which
      * is a position in the request or -1. */
     HM_SITE_REQUEST_REVIEW,
+
+    /* Since release 3.0, for the rules that nginx keeps after a restore
+     * (core/state/sites/kept_rules.h): */
+
+    /* No body. Returns nothing unless the marker of a restore exists, and otherwise one sites_page
+     * with the kept sites. A name that nginx does not declare has HM_SITE_SOURCE_UNKNOWN. */
+    HM_SITE_REQUEST_LIST_KEPT = 88,
+    /* Like HM_SITE_REQUEST_CHANGE and HM_SITE_REQUEST_REVIEW, but nginx also follows the cluster
+     * for some names. The sites_command follows a sized text with one such name on each line. */
+    HM_SITE_REQUEST_DECIDE,
+    HM_SITE_REQUEST_REVIEW_DECISION,
+    /* No body. Returns a JSON object with the text `nodes`, the flag `partial`, and the array
+     * `names`. An entry has a `site` with the flags `kept` and `restored`, which are true if that
+     * side declares the name, or a `split` with the values of its record under those keys. */
+    HM_SITE_REQUEST_LIST_UNDECIDED,
 };
 
 /* The values of `severity` in an effect. */

@@ -1,6 +1,7 @@
 #include "ngx_hivemind/node/guard_notices.h"
 
 #include "core/private_api/notice_calls.h"
+#include "core/state/sites/kept_rules.h"
 
 #include <hivemind/records.h>
 
@@ -12,14 +13,16 @@ void hm_guard_notices_raise(struct hm_module_ctx *ctx, struct hm_route_builder *
     if (!hm_table_has_rules(table) || !hm_table_begin(table, &reading)) {
         return;
     }
+    HM_LOCAL(hm_site_preview, overlay);
+    const struct hm_records *records =
+        hm_kept_rules_apply(builder->kept, hm_module_records(ctx), &overlay);
     for (uint64_t cursor = 0; hm_table_next(&reading, &cursor, &route);) {
         if (!(hm_route_marks(&route) & HM_ROUTE_UNDECLARED)) {
             continue;
         }
         const struct hm_name service = hm_route_service(&route);
         const struct hm_bytes name = hm_route_name(&route);
-        if (hm_guards_close_name(
-                hm_guard_cache_find(&builder->guards, hm_module_records(ctx), &service), name)) {
+        if (hm_guards_close_name(hm_guard_cache_find(&builder->guards, records, &service), name)) {
             struct hm_notice notice = hm_notice_make(HM_NOTICE_GUARDED_NAME, name,
                                                      (struct hm_addr){}, (struct hm_bytes){});
             notice.count = 0;

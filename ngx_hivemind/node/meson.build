@@ -4,6 +4,7 @@ nginx_node_lib = static_library('hm_ngx_node',
   'guard_notices.c',
   'hidden_sites.c',
   'node_feeder.c',
+  'rule_copy.c',
   'site_list.c',
   'traffic_report.c',
   link_with: nginx_https_lib, dependencies: [ngx_table, io, jansson], build_by_default: false)

@@ -7,6 +7,7 @@
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/runtime/store_requests.h"
 #include "core/private_api/notice_calls.h"
+#include "core/service/traffic_split.h"
 #include "core/wire/message.h"
 #include "core/wire/setting_review.h"
 #include "ngx_hivemind/https/certificate_orders.h"
@@ -14,6 +15,7 @@
 #include "ngx_hivemind/node/feeder.h"
 #include "ngx_hivemind/node/guard_notices.h"
 #include "ngx_hivemind/node/hidden_sites.h"
+#include "ngx_hivemind/node/rule_copy.h"
 #include "ngx_hivemind/node/site_list.h"
 #include "ngx_hivemind/node/traffic_report.h"
 #include "ngx_hivemind/protocol/requests.h"
@@ -30,6 +32,9 @@
 #include <string.h>
 
 #define ROLE HM_NGINX_ROLE
+
+/* The file of the struct hm_rule_copy. */
+#define RULES_FILE "rules"
 
 /* After this time without a ready node the reason is logged as an error. */
 #define NOT_READY_MS 10000u
@@ -75,6 +80,11 @@ struct hm_feeder {
     struct own_record local_items;
     struct hm_bytes hiding_servers;
     struct own_record public_address;
+    struct hm_module_ctx *ctx; /* of the running node */
+    struct hm_rule_copy rules;
+    bool has_current_rules;    /* no site, split or record of a restore has changed since */
+    struct hm_buf kept_report; /* the value of `kept_record` */
+    struct own_record kept_record;
     struct hm_route_builder builder;   /* changes of the catalog that are not in the table yet */
     struct hm_feed_position published; /* the table has the records of feed `state` up to here */
     struct hm_address_cache *addresses;
@@ -125,7 +135,9 @@ static void raise_withheld_services(struct hm_module_ctx *ctx)
 
 static void raise_guard_notices(struct hm_module_ctx *ctx)
 {
-    if (only->has_new_names && only->ready && !only->builder.all && !only->builder.outdated.count) {
+    bool is_published =
+        only->has_current_rules && !only->builder.all && !only->builder.outdated.count;
+    if (only->has_new_names && only->ready && is_published) {
         only->has_new_names = false;
         hm_guard_notices_raise(ctx, &only->builder, only->sink.writer->table);
     }
@@ -146,8 +158,19 @@ static void discard_notices(void)
     }
 }
 
+static bool concerns_rules(const struct hm_change_note *note)
+{
+    return note->kind == HM_CHANGE_ALL || hm_name_is(&note->scope, HM_SCOPE_SITES) ||
+           hm_name_is(&note->scope, HM_SCOPE_SPLITS) || hm_name_is(&note->scope, HM_SCOPE_RESTORE);
+}
+
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
+    if (concerns_rules(note)) {
+        only->has_current_rules = false;
+    } else if (hm_name_is(&note->scope, HM_SCOPE_KEPT_RULES)) {
+        only->kept_record.write_at = 0; /* the condition of the last write may be outdated */
+    }
     hm_route_builder_mark_outdated(&only->builder, note);
     hm_shared_secret_change(&only->https.secret, note);
     hm_timer_set(only->publish_timer, 0);
@@ -193,6 +216,11 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
     hm_module_set_notice_flush(ctx, flush_notices);
     raise_withheld_services(ctx);
     hm_https_start(&only->https, ctx);
+    only->ctx = ctx;
+    only->has_current_rules = false;
+    if (only->rules.saved.size == 0) { /* an earlier node of this process has the newer copy */
+        hm_buf_set(&only->rules.saved, hm_module_load_file(ctx, RULES_FILE));
+    }
     rescan_networks(only, hm_module_address(ctx));
     return HM_OK;
 }
@@ -200,6 +228,32 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
 static void note_published(struct hm_feeder *feeder, const struct hm_view *view)
 {
     feeder->published = (struct hm_feed_position){view->state_epoch, view->state_position};
+}
+
+/* Decides which rules this node keeps, saves its copy, and schedules its report. */
+static void update_rules(struct hm_feeder *feeder, const struct hm_node *node)
+{
+    struct hm_rule_copy *rules = &feeder->rules;
+    const struct hm_view *view = hm_node_view(node);
+    const bool had_kept_rules = rules->kept.records.count > 0;
+    hm_rule_copy_update(rules, view, node->provenance.records != HM_STATE_FROM_PEER);
+    feeder->has_current_rules = true;
+    if (had_kept_rules || rules->kept.records.count > 0) {
+        feeder->builder.all = true;
+        feeder->has_new_names = true;
+    }
+    if (rules->is_tentative) {
+        return;
+    }
+    hm_module_save_file(feeder->ctx, RULES_FILE, hm_buf_view(&rules->saved));
+    HM_LOCAL(hm_buf, report);
+    hm_kept_report_write(&rules->kept, &view->records, &report);
+    if (!hm_bytes_equal(hm_buf_view(&report), feeder->kept_record.value)) {
+        hm_buf_set(&feeder->kept_report, hm_buf_view(&report));
+        feeder->kept_record =
+            (struct own_record){HM_SCOPE_KEPT_RULES, hm_buf_view(&feeder->kept_report)};
+        advance_tick(feeder->ctx, hm_module_now(feeder->ctx));
+    }
 }
 
 /* Updates the table. Until the catalog is complete, the table of the last process is better than a
@@ -215,7 +269,7 @@ static void publish_routes(void *user)
     if (!catalog) {
         return;
     }
-    if (hm_route_builder_is_idle(&feeder->builder)) {
+    if (hm_route_builder_is_idle(&feeder->builder) && feeder->has_current_rules) {
         note_published(feeder, hm_node_view(node));
         return;
     }
@@ -225,6 +279,9 @@ static void publish_routes(void *user)
     if (now < hm_route_builder_due_at(&feeder->builder)) {
         hm_timer_set(feeder->publish_timer, hm_route_builder_due_at(&feeder->builder) - now);
         return;
+    }
+    if (!feeder->has_current_rules) {
+        update_rules(feeder, node);
     }
     hm_route_builder_publish(&feeder->builder, feeder->sink.writer, catalog, hm_node_view(node),
                              feeder->counts ? &feeder->counts->known : NULL, now);
@@ -301,7 +358,10 @@ static void reply_site_list(struct hm_module_ctx *ctx, uint64_t token)
             "cannot list the sites: nginx is still loading the service catalog. Retry later")};
     publish_routes(only);
     if (hm_table_details(only->sink.writer->table).current) {
-        hm_site_list_append(ctx, only->sink.writer->table, &json);
+        HM_LOCAL(hm_site_preview, overlay);
+        hm_site_list_append(
+            hm_kept_rules_apply(&only->rules.kept, hm_module_records(ctx), &overlay),
+            only->sink.writer->table, &json);
         reply = (struct hm_reply){.body = hm_buf_view(&json)};
     }
     hm_module_reply(ctx, token, &reply);
@@ -314,9 +374,12 @@ static void confirm_split(struct hm_module_ctx *ctx, const struct hm_role_reques
     bool applies = false;
     publish_routes(only);
     if (only->ready && hm_text_line(&value, &line) && hm_text_name(&line, &service)) {
-        const struct hm_module_record *record =
-            hm_role_record(ctx, HM_SCOPE_SPLITS, hm_name_bytes(&service));
-        applies = (record ? hm_bytes_equal(record->value, value) : value.size == 0) &&
+        HM_LOCAL(hm_site_preview, overlay);
+        const struct hm_record *record =
+            hm_records_of(hm_kept_rules_apply(&only->rules.kept, hm_module_records(ctx), &overlay),
+                          HM_SCOPE_SPLITS, hm_name_bytes(&service));
+        applies = only->has_current_rules &&
+                  (record ? hm_bytes_equal(record->value, value) : value.size == 0) &&
                   hm_route_builder_has_published(&only->builder, &service);
     }
     hm_module_reply(ctx, request->token, &(struct hm_reply){.status = applies ? HM_OK : HM_BUSY});
@@ -451,6 +514,9 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     if (only->ready && !only->left) {
         publish_record(ctx, &only->local_items, now);
         publish_record(ctx, &only->public_address, now);
+        if (only->has_current_rules && !only->rules.is_tentative) {
+            publish_record(ctx, &only->kept_record, now);
+        }
     }
     hm_https_tick(&only->https);
     if (only->https.writer->changes.count) {
@@ -597,6 +663,8 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     feeder->local_items = (struct own_record){HM_LOCAL_CONFIG_SCOPE, config->local_items};
     feeder->hiding_servers = config->hiding_servers;
     feeder->public_address = (struct own_record){HM_NGINX_SCOPE_PUBLIC, config->public_address};
+    feeder->kept_record.scope = HM_SCOPE_KEPT_RULES;
+    feeder->builder.kept = &feeder->rules.kept;
     feeder->https.writer = sink->certificates;
     feeder->https.uses_certificates = config->certificates;
     feeder->publish_timer = hm_timer_open(loop, on_publish_due, feeder);

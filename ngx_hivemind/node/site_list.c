@@ -122,10 +122,9 @@ static void put_site(struct hm_buf *out, const struct hm_records *records, struc
                   hm_site_source_name(hm_site_source_of(records, name)));
 }
 
-void hm_site_list_append(const struct hm_module_ctx *ctx, const struct hm_table *table,
+void hm_site_list_append(const struct hm_records *records, const struct hm_table *table,
                          struct hm_buf *out)
 {
-    const struct hm_records *records = hm_module_records(ctx);
     const struct hm_range grants = hm_records_range(records, HM_SCOPE_VHOSTS);
     HM_AUTO_FREE struct hm_site *site = hm_alloc(1, sizeof *site);
     size_t omitted = 0;

@@ -6,7 +6,7 @@
 
 #include <hivemind/module.h>
 
-/* Appends a JSON object for the virtual hosts that a service owns, ordered by name:
+/* Appends a JSON object for the virtual hosts that a service owns in `records`, ordered by name:
  *
  *     {"sites": [{"site": "shop.example", "service": "shop", "redirect": "",
  *                 "routes": [{"prefix": "/api", "service": "api"}], "allowlists": ["private"],
@@ -15,5 +15,5 @@
  *
  * A client must match every allowlist, and an empty allowlist denies all clients. `omitted` counts
  * the sites that do not fit into HM_MODULE_REQUEST_BYTES_MAX. */
-void hm_site_list_append(const struct hm_module_ctx *ctx, const struct hm_table *table,
+void hm_site_list_append(const struct hm_records *records, const struct hm_table *table,
                          struct hm_buf *out);

@@ -4,6 +4,7 @@
 #include "core/node/catalog/module_hosts.h"
 #include "core/service/managed_check.h"
 #include "core/state/sites/declared_sites.h"
+#include "core/state/sites/kept_rules.h"
 #include "ngx_hivemind/routing/site_rules.h"
 
 /* The fixed cost of a route, in units of one instance. */
@@ -56,7 +57,7 @@ void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
 
 /* Marks every route of the table and of the cluster as changed. */
 static void add_all(struct hm_route_builder *builder, const struct hm_table *table,
-                    const struct hm_catalog *catalog, const struct hm_view *view)
+                    const struct hm_catalog *catalog, const struct hm_records *records)
 {
     struct hm_table_reader reading;
     struct hm_route route;
@@ -70,9 +71,9 @@ static void add_all(struct hm_route_builder *builder, const struct hm_table *tab
     while ((name = hm_catalog_next_service(catalog, &cursor))) {
         add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(name));
     }
-    struct hm_range grants = hm_records_range(&view->records, HM_SCOPE_VHOSTS);
+    struct hm_range grants = hm_records_range(records, HM_SCOPE_VHOSTS);
     for (size_t i = grants.first; i < grants.end; i++) {
-        add_name(builder, HM_ROUTE_VHOST, view->records.items[i]->key);
+        add_name(builder, HM_ROUTE_VHOST, records->items[i]->key);
     }
 }
 
@@ -183,6 +184,7 @@ struct batch {
     bool has_declarations;
     bool has_wildcards; /* among the declarations */
     struct declaration_cache *cache;
+    const struct hm_records *records; /* those of `view`, with the kept rules */
 };
 
 static bool find_declaration(const void *context, struct hm_bytes name, struct hm_arena *,
@@ -192,7 +194,7 @@ static bool find_declaration(const void *context, struct hm_bytes name, struct h
     struct declaration_cache *cache = batch->cache;
     bool may_exist = is_wildcard(name) ? batch->has_wildcards : batch->has_declarations;
     const struct hm_record *record =
-        may_exist ? hm_records_of(&batch->view->records, HM_SCOPE_SITES, name) : NULL;
+        may_exist ? hm_records_of(batch->records, HM_SCOPE_SITES, name) : NULL;
     if (!record) {
         return false;
     }
@@ -244,7 +246,7 @@ static bool has_same_settings(const struct hm_service *a, const struct hm_servic
 static bool belongs_to_other_service(const struct batch *batch, struct hm_bytes name,
                                      const struct hm_name *service)
 {
-    const struct hm_name owner = hm_site_owner_of(&batch->view->records, name);
+    const struct hm_name owner = hm_site_owner_of(batch->records, name);
     return owner.size && !hm_name_equal_nocase(&owner, service);
 }
 
@@ -378,7 +380,7 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
 
 static void add_declared_allowlists(struct service *service, const struct hm_name *name)
 {
-    const struct hm_records *records = &service->batch->view->records;
+    const struct hm_records *records = service->batch->records;
     struct hm_range sites = hm_site_uses_of(records, name, HM_SITE_USE_SITE);
     for (size_t i = sites.first; i < sites.end; i++) {
         hm_rules_draft_add_allow(&service->rules, records->items[i]->value);
@@ -388,7 +390,7 @@ static void add_declared_allowlists(struct service *service, const struct hm_nam
 /* Ignores an invalid split. */
 static void add_split(struct service *service, const struct hm_route_key *key)
 {
-    const struct hm_record *record = hm_records_of(&service->batch->view->records, HM_SCOPE_SPLITS,
+    const struct hm_record *record = hm_records_of(service->batch->records, HM_SCOPE_SPLITS,
                                                    (struct hm_bytes){key->name, key->size});
     struct hm_split *split = record ? hm_arena_alloc(&service->arena, 1, sizeof *split) : NULL;
     if (!record || !hm_split_read(record->value, split, NULL)) {
@@ -414,12 +416,10 @@ static void make_service(struct service *service, const struct hm_route_key *key
         return;
     }
     add_split(service, key);
-    service->is_declared =
-        batch->has_declarations && hm_service_is_declared(&batch->view->records, &name);
+    service->is_declared = batch->has_declarations && hm_service_is_declared(batch->records, &name);
     if (service->is_declared) {
         add_declared_allowlists(service, &name);
-        service->draft.guards =
-            hm_guard_cache_find(&batch->builder->guards, &batch->view->records, &name);
+        service->draft.guards = hm_guard_cache_find(&batch->builder->guards, batch->records, &name);
     }
     hm_catalog_instances(batch->catalog, &name, add_instance, service);
     service->draft.rules = hm_rules_draft_end(&service->rules);
@@ -452,7 +452,7 @@ static void load_logins(struct batch *batch)
     }
     struct hm_route_keys previous = builder->trusting;
     builder->trusting = (struct hm_route_keys){0};
-    const struct hm_records *records = &batch->view->records;
+    const struct hm_records *records = batch->records;
     struct hm_range uses = hm_records_range(records, HM_SCOPE_SITE_USES);
     const struct hm_record *use;
     while ((use = hm_site_uses_next(records, HM_SITE_USE_LOGIN, &uses))) {
@@ -515,13 +515,30 @@ static unsigned find_marks(const struct batch *batch, const struct hm_name_rules
     return HM_ROUTE_UNDECLARED;
 }
 
+/* Returns true, and sets `service`, if a name without a declaration gets a route. The grant of a
+ * name that only a restored backup declares would make that name public, so such a name gets no new
+ * route. */
+static bool find_grant(const struct batch *batch, struct hm_bytes name,
+                       const struct hm_route *before, struct hm_name *service)
+{
+    if (batch->records == &batch->view->records ||
+        !hm_site_is_declared(&batch->view->records, name)) {
+        return hm_catalog_vhost(batch->catalog, name, service);
+    }
+    if (!before->data || hm_route_traits(before) & HM_SITE_DECLARED) {
+        return false;
+    }
+    *service = hm_route_service(before);
+    return true;
+}
+
 /* Leaves `out` empty if the name is neither declared nor granted. Otherwise sets `service`. */
-static void make_site(const struct batch *batch, struct hm_bytes name, struct hm_name *service,
-                      struct hm_buf *out)
+static void make_site(const struct batch *batch, struct hm_bytes name,
+                      const struct hm_route *before, struct hm_name *service, struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, text);
-    bool is_granted = hm_catalog_vhost(batch->catalog, name, service);
+    bool is_granted = find_grant(batch, name, before, service);
     struct hm_name_rules rules = hm_name_rules_find(find_declaration, batch, name, service, &arena);
     if (rules.traits & HM_SITE_DECLARED) {
         *service = rules.site.service;
@@ -600,8 +617,8 @@ static void publish_site(struct batch *batch, struct hm_route_key key)
 {
     HM_LOCAL(hm_buf, route);
     struct hm_name service = {0};
-    make_site(batch, (struct hm_bytes){key.name, key.size}, &service, &route);
     const struct hm_route before = find_route(batch->writer->table, &key);
+    make_site(batch, (struct hm_bytes){key.name, key.size}, &before, &service, &route);
     if (batch->has_declarations) { /* a service has the allowlists of its names */
         const struct hm_name previous = before.data ? hm_route_service(&before) : service;
         add_name(batch->builder, HM_ROUTE_SERVICE, hm_name_bytes(&previous));
@@ -648,12 +665,12 @@ static void publish_services(struct batch *batch)
 
 /* Marks the routes that are outdated for another reason than a change note. */
 static void add_due_routes(struct hm_route_builder *builder, const struct hm_table *table,
-                           const struct hm_catalog *catalog, const struct hm_view *view)
+                           const struct hm_catalog *catalog, const struct hm_records *records)
 {
     if (builder->all) {
         builder->all = false;
         hm_guard_cache_fini(&builder->guards);
-        add_all(builder, table, catalog, view);
+        add_all(builder, table, catalog, records);
     }
     if (!builder->is_behind) { /* otherwise a full table would keep the builder behind forever */
         HM_EACH(builder->failed.items, builder->failed.count, key) {
@@ -669,14 +686,17 @@ size_t hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writ
 {
     struct declaration_cache cache = {0};
     struct batch batch = {builder, writer, catalog, view, known, now, .cache = &cache};
-    struct hm_range declared = hm_records_range(&view->records, HM_SCOPE_SITES);
+    HM_LOCAL(hm_site_preview, overlay);
+    batch.records = builder->kept ? hm_kept_rules_apply(builder->kept, &view->records, &overlay)
+                                  : &view->records;
+    struct hm_range declared = hm_records_range(batch.records, HM_SCOPE_SITES);
     batch.has_declarations = declared.first < declared.end;
     /* A wildcard sorts before every other valid name. */
     batch.has_wildcards =
         batch.has_declarations &&
-        hm_bytes_compare(view->records.items[declared.first]->key, hm_bytes_of_text("*/")) < 0;
+        hm_bytes_compare(batch.records->items[declared.first]->key, hm_bytes_of_text("*/")) < 0;
     load_logins(&batch);
-    add_due_routes(builder, writer->table, catalog, view);
+    add_due_routes(builder, writer->table, catalog, batch.records);
     /* Sites come first, so that their rules hold before an instance gets requests. */
     for (size_t i = 0; i < builder->outdated.count; i++) {
         if (builder->outdated.items[i].kind == HM_ROUTE_VHOST) {

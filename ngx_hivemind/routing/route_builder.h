@@ -37,6 +37,8 @@ struct hm_route_builder {
     struct hm_addr own;
     const struct hm_link_addr *links; /* addresses of this machine */
     size_t link_count;
+    /* Replaces the cluster's sites and splits; may be nullptr. Set `all` when it changes. */
+    const struct hm_kept_rules *kept;
 };
 
 void hm_route_builder_mark_outdated(struct hm_route_builder *builder,

@@ -81,8 +81,7 @@ static void add_use(struct hm_records *uses, const struct hm_site_declaration *s
     hm_records_load(uses, &record);
 }
 
-/* A zeroed name has no uses. */
-static void collect_uses(struct hm_records *uses, const struct hm_declared_name *name)
+void hm_site_uses_collect(struct hm_records *uses, const struct hm_declared_name *name)
 {
     const struct hm_site_declaration *site = &name->site;
     add_use(uses, site, &site->service,
@@ -114,8 +113,8 @@ static void update_uses(struct site_changes *changes, const struct hm_planned_na
     struct hm_declared_name old = {0};
     (void)hm_declared_name_find(&changes->state->view.records, planned->name, &arena, &old);
     changes->changes_traits |= own_traits_of(&old) != own_traits_of(&planned->after);
-    collect_uses(&before, &old);
-    collect_uses(&after, &planned->after);
+    hm_site_uses_collect(&before, &old);
+    hm_site_uses_collect(&after, &planned->after);
     HM_EACH(before.items, before.count, use) {
         if (!hm_records_of(&after, HM_SCOPE_SITE_USES, (*use)->key)) {
             set_record(changes, HM_SCOPE_SITE_USES, (*use)->key, NULL);

@@ -8,3 +8,6 @@
 HM_MUST_USE bool hm_state_accepts_sites(const struct hm_state *state,
                                         const struct hm_request_sites *request,
                                         struct hm_site_batch *batch);
+
+/* Adds the records of HM_SCOPE_SITE_USES that belong to a name. A zeroed name has no uses. */
+void hm_site_uses_collect(struct hm_records *uses, const struct hm_declared_name *name);

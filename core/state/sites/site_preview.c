@@ -162,6 +162,52 @@ bool hm_site_preview_make(struct hm_site_preview *preview, const struct hm_state
     return true;
 }
 
+/* ---- the rules that nginx keeps after a restore ---- */
+
+static void set_record(struct hm_site_preview *preview, struct hm_record record, bool is_present)
+{
+    record.index = is_present ? PRESENT : DELETED;
+    hm_records_load(&preview->changed, &record);
+}
+
+static void set_uses(struct hm_site_preview *preview, const struct hm_declared_name *name,
+                     bool is_present)
+{
+    HM_LOCAL(hm_records, uses);
+    hm_site_uses_collect(&uses, name);
+    HM_EACH(uses.items, uses.count, use) {
+        set_record(preview, **use, is_present);
+    }
+}
+
+static void replace_declaration(struct hm_site_preview *preview, const struct hm_records *old,
+                                const struct hm_record *rule)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_declared_name before = {}, after = {};
+    (void)hm_declared_name_find(old, rule->key, &arena, &before);
+    if (rule->value.size) {
+        after = hm_declared_name_read(rule, &arena);
+    }
+    set_uses(preview, &before, false);
+    set_uses(preview, &after, true);
+    const struct hm_record grant = {hm_name_of(HM_SCOPE_VHOSTS), rule->key,
+                                    hm_name_bytes(&after.site.service)};
+    set_record(preview, grant, rule->value.size > 0);
+}
+
+void hm_site_preview_replace(struct hm_site_preview *preview, const struct hm_records *old,
+                             const struct hm_records *rules)
+{
+    HM_EACH(rules->items, rules->count, rule) {
+        set_record(preview, **rule, (*rule)->value.size > 0);
+        if (hm_name_is(&(*rule)->scope, HM_SCOPE_SITES)) {
+            replace_declaration(preview, old, *rule);
+        }
+    }
+    merge_records(preview, old);
+}
+
 void hm_site_preview_fini(struct hm_site_preview *preview)
 {
     hm_free(preview->records.items);

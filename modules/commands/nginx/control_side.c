@@ -1,6 +1,8 @@
 /* The control side of the nginx role. The records are described in
  * ngx_hivemind/https/certificate_records.h, ngx_hivemind/protocol/local_config.h,
- * core/service/traffic_split.h and hivemind/sites.h. */
+ * core/service/traffic_split.h, core/service/restore_scopes.h and hivemind/sites.h. */
+#include "core/private_api/restore_calls.h"
+#include "core/service/restore_scopes.h"
 #include "core/service/site_declaration.h"
 #include "core/service/traffic_split.h"
 #include "modules/commands/nginx/certificate_problems.h"
@@ -39,6 +41,19 @@ static bool is_own_address(const struct hm_module_member *writer,
     struct hm_addr addr;
     return is_own_record(writer, change, old) &&
            (!change->present || hm_nginx_parse_public_address(change->value, &addr));
+}
+
+static bool is_own_report(const struct hm_module_member *writer,
+                          const struct hm_module_change *change, const struct hm_module_record *)
+{
+    struct hm_name key = hm_name_lower(&writer->name);
+    return hm_bytes_equal(change->key, hm_name_bytes(&key)) &&
+           change->value.size <= HM_KEPT_REPORT_BYTES_MAX;
+}
+
+static void describe_recorded(struct hm_bytes, struct hm_bytes, struct hm_buf *out)
+{
+    hm_buf_append_text(out, "recorded");
 }
 
 static void describe_local_config(struct hm_bytes, struct hm_bytes value, struct hm_buf *out)
@@ -110,6 +125,12 @@ static const struct hm_scope_rules scopes[] = {
     {.name = HM_NGINX_SCOPE_PUBLIC,
      .records_max = HM_UNDECLARED_RECORDS_MAX,
      .is_owned = is_own_address},
+    {.name = HM_SCOPE_KEPT_RULES,
+     .records_max = HM_UNDECLARED_RECORDS_MAX,
+     .is_bulk = true,
+     .is_owned = is_own_report,
+     .describe = describe_recorded},
+    {.name = HM_SCOPE_RESTORE, .describe = describe_recorded},
     {.name = CERTIFICATE_SCOPE},
     {.name = "nginx" HM_CHALLENGES_SCOPE_SUFFIX, .records_max = 2048},
     {.name = HM_SCOPE_VHOST_ALLOWLISTS},
@@ -164,13 +185,14 @@ static void prune_scope(struct hm_module_ctx *ctx, const char *scope)
     }
 }
 
-static void prune_node_records(struct hm_module_ctx *ctx, hm_ms now, uint64_t)
+static void prune_records(struct hm_module_ctx *ctx, hm_ms now, uint64_t)
 {
     struct control_state *state = hm_module_state(ctx);
     if (now >= state->prune_at) {
         state->prune_at = now + PRUNE_MS;
         prune_scope(ctx, HM_LOCAL_CONFIG_SCOPE);
         prune_scope(ctx, HM_NGINX_SCOPE_PUBLIC);
+        hm_module_prune_restore_records(ctx);
     }
 }
 
@@ -209,7 +231,7 @@ const struct hm_control_hooks hm_nginx_control_hooks = {
     .role = "nginx",
     .scopes = scopes,
     .state_size = sizeof(struct control_state),
-    .lead_tick = prune_node_records,
+    .lead_tick = prune_records,
     .revoked = advise_rotation,
     .query = list_local_config,
     .problems = &problems,

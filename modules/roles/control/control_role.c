@@ -20,6 +20,7 @@
 #include "modules/sites/declared/site_listing.h"
 #include "modules/sites/declared/site_requests.h"
 #include "modules/sites/declared/site_review.h"
+#include "modules/sites/kept_listing.h"
 #include "modules/sites/route_listing.h"
 #include "modules/sites/setting_review.h"
 #include "modules/sites/shared_ports.h"
@@ -40,6 +41,10 @@ static const struct hm_request_type request_types[] = {
     {HM_SITE_REQUEST_CHANGE, "change sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SITE_REQUEST_LIST, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SITE_REQUEST_REVIEW, "review sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SITE_REQUEST_DECIDE, "decide sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SITE_REQUEST_REVIEW_DECISION, "review decision", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SITE_REQUEST_LIST_KEPT, "list kept sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SITE_REQUEST_LIST_UNDECIDED, "list undecided rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SITE_REQUEST_CHECK_NAMES, "check site names", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_LIST, "list splits", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_GET, "get split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
@@ -82,6 +87,10 @@ static const struct state_request {
     {HM_SPLIT_REQUEST_SET, hm_split_requests_set, .requires_control = true},
     {HM_SITE_REQUEST_CHANGE, change_sites, .requires_control = true},
     {HM_SITE_REQUEST_REVIEW, hm_site_review_on_request, .requires_control = true},
+    {HM_SITE_REQUEST_DECIDE, change_sites, .requires_control = true},
+    {HM_SITE_REQUEST_REVIEW_DECISION, hm_site_review_on_request, .requires_control = true},
+    {HM_SITE_REQUEST_LIST_KEPT, hm_kept_listing_list_sites},
+    {HM_SITE_REQUEST_LIST_UNDECIDED, hm_kept_listing_list_undecided},
     {HM_SITE_REQUEST_LIST, hm_site_listing_on_request},
     {HM_SITE_REQUEST_CHECK_NAMES, hm_site_listing_check_names},
     {HM_SPLIT_REQUEST_LIST, hm_split_requests_list},

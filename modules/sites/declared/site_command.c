@@ -132,18 +132,19 @@ static int report_change(struct hm_cli *cli, const struct hm_site_operation *ope
 {
     json_t *result = operation->result;
     const struct hm_site_plan *plan = &operation->plan;
+    const size_t changed_count = plan->count + plan->kept_count;
     long long applied = json_integer_value(json_object_get(result, "applied"));
     long long total = json_integer_value(json_object_get(result, "total"));
     if (prints_json(cli)) {
         json_object_set(result, "warnings", operation->warnings);
         hm_json_print(json_incref(result));
     } else if (operation->is_dry_run) {
-        hm_cli_print(cli, "%zu to change, %zu unchanged: this dry run changed nothing", plan->count,
-                     plan->unchanged_count);
+        hm_cli_print(cli, "%zu to change, %zu unchanged: this dry run changed nothing",
+                     changed_count, plan->unchanged_count);
     } else {
         hm_cli_print(cli, "%zu changed, %zu unchanged: %s, and applied by %lld of %lld nginx nodes",
-                     plan->count, plan->unchanged_count,
-                     plan->count ? "committed" : "already committed", applied, total);
+                     changed_count, plan->unchanged_count,
+                     changed_count ? "committed" : "already committed", applied, total);
     }
     hm_nginx_warn_of_failed(cli, result, "rules");
     return hm_nginx_report_missing(cli, result);
@@ -157,7 +158,8 @@ static bool needs_confirmation(const struct hm_cli *cli, const struct hm_site_op
     if (!operation->policy.prunes || operation->is_dry_run || hm_cli_option(cli, 'y')) {
         return false;
     }
-    return HM_FIND(plan->changes, plan->count, change, change->action == HM_SITE_DELETE);
+    return HM_FIND(plan->changes, plan->count, change, change->action == HM_SITE_DELETE) ||
+           HM_FIND(plan->kept_changes, plan->kept_count, change, change->action == HM_SITE_DELETE);
 }
 
 static int change_sites(struct hm_cli *cli, struct hm_site_operation *operation)
@@ -185,7 +187,7 @@ static int change_sites(struct hm_cli *cli, struct hm_site_operation *operation)
                              "including the sites of other files.")) {
         return EXIT_FAILED;
     }
-    bool commits = !operation->is_dry_run && operation->plan.count > 0;
+    bool commits = !operation->is_dry_run && operation->plan.count + operation->plan.kept_count > 0;
     code = run_until(cli, operation, HM_SITE_STEP_DONE);
     if (code != EXIT_OK) {
         return code;

@@ -4,6 +4,8 @@
 #include "core/node/module_sites.h"
 #include "core/state/membership/feature_gate.h"
 #include "core/state/membership/feature_hold.h"
+#include "core/state/sites/kept_rules.h"
+#include "core/state/view/conditional_write.h"
 #include "core/wire/site_requests.h"
 #include "modules/sites/nginx_fanout.h"
 #include "ngx_hivemind/protocol/requests.h"
@@ -26,6 +28,9 @@ struct hm_pending_sites {
     uint64_t token;
     enum stage stage;
     bool has_changes;
+    bool is_barrier;       /* the first request of a command, which changes nothing */
+    struct hm_buf decided; /* the lines with the names that the command decides */
+    size_t decided_bytes;  /* the part of `decided` that needs no further write */
     hm_ms until;
     hm_ms commit_until; /* >= until */
     uint64_t write;
@@ -51,9 +56,15 @@ static void report_error(struct hm_module_ctx *ctx, uint64_t token, enum hm_stat
         &(struct hm_sites_report){.status = (uint16_t)status, .reason = hm_bytes_of_text(reason)});
 }
 
-static void remove_pending(struct hm_site_requests *requests, struct hm_pending_sites *pending)
+static void free_pending(struct hm_pending_sites *pending)
 {
     hm_nginx_fanout_fini(&pending->fanout);
+    hm_buf_fini(&pending->decided);
+}
+
+static void remove_pending(struct hm_site_requests *requests, struct hm_pending_sites *pending)
+{
+    free_pending(pending);
     *pending = requests->items[--requests->count];
 }
 
@@ -82,12 +93,32 @@ static struct hm_outdated_members find_outdated_consumers(const struct hm_module
     return list;
 }
 
+/* Removes the decided names from the start of a body. Returns false if they are malformed. */
+static bool take_decided_names(struct hm_bytes *body, struct hm_bytes *decided)
+{
+    struct hm_reader in = hm_reader_of(*body);
+    *decided = hm_wire_get_sized(&in, HM_SITES_COMMAND_BYTES_MAX);
+    *body = hm_get_bytes(&in, hm_reader_left(&in));
+    for (struct hm_bytes rest = *decided, name; hm_text_line(&rest, &name);) {
+        if (!hm_name_is_vhost(name)) {
+            return false;
+        }
+    }
+    return !in.bad;
+}
+
 bool hm_site_requests_accept(struct hm_module_ctx *ctx, const struct hm_role_request *request,
-                             struct hm_arena *arena, struct hm_sites_command *out)
+                             struct hm_arena *arena, struct hm_sites_command *out,
+                             struct hm_bytes *decided)
 {
     struct hm_message message;
-    if (request->body.size > HM_SITES_COMMAND_BYTES_MAX ||
-        hm_message_decode_only(request->body, HM_MSG_sites_command, arena, &message) != HM_OK ||
+    struct hm_bytes body = request->body;
+    const bool decides = request->number == HM_SITE_REQUEST_DECIDE ||
+                         request->number == HM_SITE_REQUEST_REVIEW_DECISION;
+    *decided = (struct hm_bytes){};
+    if (body.size > HM_SITES_COMMAND_BYTES_MAX ||
+        (decides && !take_decided_names(&body, decided)) ||
+        hm_message_decode_only(body, HM_MSG_sites_command, arena, &message) != HM_OK ||
         !hm_message_is_plain(&message)) {
         return refuse_request(ctx, request, HM_BAD_ARGUMENT,
                               "the request is malformed or too large");
@@ -107,7 +138,8 @@ bool hm_site_requests_accept(struct hm_module_ctx *ctx, const struct hm_role_req
 /* ---- the commit ---- */
 
 static void submit_command(struct hm_site_requests *requests, struct hm_module_ctx *ctx,
-                           uint64_t token, const struct hm_sites_command *command)
+                           uint64_t token, const struct hm_sites_command *command,
+                           struct hm_bytes decided)
 {
     hm_ms now = hm_module_now(ctx);
     uint32_t wait_ms = hm_min(command->timeout_ms, (uint32_t)HM_SITES_WAIT_MS_MAX);
@@ -115,6 +147,8 @@ static void submit_command(struct hm_site_requests *requests, struct hm_module_c
                                        .has_changes = command->request.changes_count > 0,
                                        .until = now + wait_ms,
                                        .commit_until = now + hm_max(wait_ms, COMMIT_MS_MIN)};
+    pending.is_barrier = !pending.has_changes && wait_ms == 0 && decided.size == 0;
+    hm_buf_set(&pending.decided, decided);
     pending.write = hm_module_submit_sites(ctx, &command->request, pending.commit_until);
     HM_APPEND(requests->items, requests->count) = pending;
 }
@@ -124,13 +158,14 @@ void hm_site_requests_on_change(struct hm_site_requests *requests, struct hm_mod
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_sites_command command;
-    if (!hm_site_requests_accept(ctx, request, &arena, &command)) {
+    struct hm_bytes decided;
+    if (!hm_site_requests_accept(ctx, request, &arena, &command, &decided)) {
         return;
     }
     if (requests->count == PENDING_MAX) {
         report_error(ctx, request->token, HM_BUSY, "too many pending site changes: try again");
     } else {
-        submit_command(requests, ctx, request->token, &command);
+        submit_command(requests, ctx, request->token, &command, decided);
     }
 }
 
@@ -149,6 +184,36 @@ static void report_failed_write(struct hm_module_ctx *ctx, uint64_t token,
     send_report(ctx, token, &report);
 }
 
+/* Writes the next decisions that are missing, and returns false if there are none. Decisions follow
+ * the commit, because nginx would otherwise use the restored rules in between. */
+static bool write_decisions(struct hm_module_ctx *ctx, struct hm_pending_sites *pending)
+{
+    if (pending->decided_bytes == pending->decided.size) {
+        return false;
+    }
+    HM_LOCAL(hm_arena, arena);
+    struct hm_module_change *changes =
+        hm_arena_alloc(&arena, HM_WRITE_CHANGES_MAX, sizeof *changes);
+    struct hm_module_write write = {.changes = changes};
+    struct hm_bytes rest = {pending->decided.data + pending->decided_bytes,
+                            pending->decided.size - pending->decided_bytes};
+    struct hm_bytes name;
+    while (write.changes_count < HM_WRITE_CHANGES_MAX && hm_text_line(&rest, &name)) {
+        const struct hm_bytes key = hm_restore_decision_key(HM_SCOPE_SITES, name, &arena);
+        if (hm_restore_needs_decision(hm_module_records(ctx), key)) {
+            changes[write.changes_count++] =
+                (struct hm_module_change){hm_name_of(HM_SCOPE_RESTORE), key, true};
+        }
+    }
+    pending->decided_bytes = pending->decided.size - rest.size;
+    if (write.changes_count == 0) {
+        return false;
+    }
+    pending->has_changes = true;
+    pending->write = hm_module_write(ctx, &write, pending->commit_until);
+    return true;
+}
+
 void hm_site_requests_on_written(struct hm_site_requests *requests, struct hm_module_ctx *ctx,
                                  uint64_t write, const struct hm_reply *reply)
 {
@@ -162,9 +227,11 @@ void hm_site_requests_on_written(struct hm_site_requests *requests, struct hm_mo
         remove_pending(requests, pending);
         return;
     }
-    pending->stage = STAGE_APPLYING;
-    pending->index = reply->index;
-    hm_module_wake(ctx, hm_module_now(ctx));
+    pending->index = hm_max(pending->index, reply->index);
+    if (!write_decisions(ctx, pending)) {
+        pending->stage = STAGE_APPLYING;
+        hm_module_wake(ctx, hm_module_now(ctx));
+    }
 }
 
 /* ---- waiting for nginx ---- */
@@ -225,12 +292,22 @@ static hm_ms poll_proxies(struct hm_module_ctx *ctx, struct hm_pending_sites *pe
                                 hm_buf_view(&body), POLL_TIMEOUT_MS);
 }
 
+/* Just after a restore, a command would otherwise miss the rules that nginx keeps. */
+static bool awaits_reports(const struct hm_module_ctx *ctx, const struct hm_pending_sites *pending)
+{
+    const struct hm_view *view = hm_state_view(hm_module_state_machine(ctx));
+    return pending->is_barrier && hm_module_now(ctx) < pending->commit_until &&
+           HM_FIND(view->members.items, view->members.count, member,
+                   hm_kept_report_is_due(&view->records, *member));
+}
+
 /* Returns the time of the next step of a committed command, or HM_NEVER after the reply. */
 static hm_ms advance_command(struct hm_module_ctx *ctx, struct hm_pending_sites *pending)
 {
     hm_ms now = hm_module_now(ctx);
     if (pending->stage == STAGE_APPLYING) {
-        if (hm_module_has_state(ctx) && hm_module_index(ctx) >= pending->index) {
+        if (hm_module_has_state(ctx) && hm_module_index(ctx) >= pending->index &&
+            !awaits_reports(ctx, pending)) {
             begin_polling(ctx, pending);
         } else if (now < pending->commit_until) {
             return now + APPLY_CHECK_MS;
@@ -267,5 +344,5 @@ hm_ms hm_site_requests_tick(struct hm_site_requests *requests, struct hm_module_
 
 void hm_site_requests_fini(struct hm_site_requests *requests)
 {
-    HM_FREE_ALL(requests->items, requests->count, pending, hm_nginx_fanout_fini(&pending->fanout));
+    HM_FREE_ALL(requests->items, requests->count, pending, free_pending(pending));
 }

@@ -1,5 +1,6 @@
-/* HM_SITE_REQUEST_CHANGE (core/wire/site_requests.h). A control node checks the request, commits
- * it, and then polls each nginx node until that node applies the change. */
+/* HM_SITE_REQUEST_CHANGE and HM_SITE_REQUEST_DECIDE (core/wire/site_requests.h). A control node
+ * checks the request, commits it, and then polls each nginx node until that node applies the
+ * change. */
 #pragma once
 
 #include "core/wire/message.h"
@@ -12,11 +13,13 @@ struct hm_site_requests {
     size_t count;
 };
 
-/* Decodes the untrusted command of a request into `out` and `arena`. Returns false after replying
- * if the command is malformed, or if a DNS server or nginx runs release 1.3. */
+/* Decodes the untrusted command of a request into `out` and `arena`, and sets `decided` to the
+ * lines with the names that the request decides. Returns false after replying if the command is
+ * malformed, or if a DNS server or nginx runs release 1.3. */
 HM_MUST_USE bool hm_site_requests_accept(struct hm_module_ctx *ctx,
                                          const struct hm_role_request *request,
-                                         struct hm_arena *arena, struct hm_sites_command *out);
+                                         struct hm_arena *arena, struct hm_sites_command *out,
+                                         struct hm_bytes *decided);
 
 /* The node must have the cluster's state, and the caller must have authorized the request. */
 void hm_site_requests_on_change(struct hm_site_requests *requests, struct hm_module_ctx *ctx,

@@ -7,6 +7,7 @@
 #include "core/programs/hivemind/output/json.h"
 #include "core/state/sites/declared_guards.h"
 #include "core/state/sites/declared_sites.h"
+#include "modules/sites/declared/decision_preview.h"
 #include "modules/sites/declared/effect_text.h"
 #include "modules/sites/declared/guard_review.h"
 #include "modules/sites/declared/guard_support.h"
@@ -19,6 +20,8 @@
 #include <hivemind/records.h>
 
 #define RECORD_WARNINGS_MAX 64u
+/* The most different reports of kept rules with which a change is compared. */
+static constexpr size_t REPORTS_MAX = 8;
 
 /* ---- DNS ---- */
 
@@ -221,11 +224,92 @@ static json_t *describe_refusal(enum hm_status status, struct hm_bytes reason, j
                      "change", change);
 }
 
+/* Appends the items that are not among the earlier items of an array. */
+static void add_new_items(json_t *array, const json_t *items)
+{
+    const size_t earlier_count = json_array_size(array);
+    json_t *item;
+    size_t i;
+    json_array_foreach(items, i, item) {
+        size_t same = 0;
+        while (same < earlier_count && !json_equal(json_array_get(array, same), item)) {
+            same++;
+        }
+        if (same == earlier_count) {
+            json_array_append(array, item);
+        }
+    }
+}
+
+/* Adds the effects and the warnings for an nginx node that has the records `before`. */
+static void compare_records(const struct hm_module_ctx *ctx, const struct hm_records *before,
+                            const struct hm_site_preview *preview, json_t *review)
+{
+    HM_LOCAL(hm_site_effects, effects);
+    struct hm_view view = *hm_state_view(hm_module_state_machine(ctx));
+    view.records = *before;
+    hm_sites_compare(before, preview, &(struct hm_instance_source){visit_instances, ctx}, &effects);
+    json_auto_t *list = hm_site_effects_to_json(&effects);
+    json_auto_t *warnings = json_array();
+    warn_of_added_instances(&effects, warnings);
+    hm_login_support_review(ctx, &preview->batch, list, warnings);
+    hm_guard_review(before, preview, list);
+    hm_upstream_review(&view, preview, list);
+    warn_of_unenforced_guards(&view, preview, warnings);
+    add_new_items(json_object_get(review, "effects"), list);
+    add_new_items(json_object_get(review, "warnings"), warnings);
+}
+
+/* ---- after a restore ---- */
+
+static void warn_of_unknown_rules(json_t *review, struct hm_bytes node)
+{
+    json_array_append_new(json_object_get(review, "warnings"),
+                          json_sprintf("%.*s may keep rules from before the restore that this "
+                                       "command could not compare with the change",
+                                       HM_TEXT(node)));
+}
+
+/* Compares the change with each different report, so that a compromised node cannot hide the
+ * effects on the other nodes. Returns false if there is no report. */
+static bool compare_kept_rules(const struct hm_module_ctx *ctx,
+                               const struct hm_site_preview *change, struct hm_bytes decided,
+                               json_t *review)
+{
+    const struct hm_view *view = hm_state_view(hm_module_state_machine(ctx));
+    HM_EACH(view->members.items, view->members.count, member) {
+        if (hm_kept_report_is_due(&view->records, *member)) {
+            warn_of_unknown_rules(review, hm_name_bytes(&(*member)->name));
+        }
+    }
+    struct hm_bytes compared[REPORTS_MAX];
+    size_t count = 0;
+    const struct hm_module_record *record;
+    for (size_t cursor = 0; (record = hm_role_next_record(ctx, HM_SCOPE_KEPT_RULES, &cursor));) {
+        if (HM_FIND(compared, count, value, hm_bytes_equal(*value, record->value))) {
+            continue;
+        }
+        HM_LOCAL(hm_kept_report, report);
+        HM_LOCAL(hm_decision_preview, preview);
+        hm_kept_report_read(&report, &view->records, record->value);
+        if (report.is_partial || count == REPORTS_MAX) {
+            warn_of_unknown_rules(review, record->key);
+        }
+        if (count < REPORTS_MAX) {
+            compared[count++] = record->value;
+            hm_decision_preview_make(&preview, &view->records, change, decided, &report.rules);
+            compare_records(ctx, &preview.before.records, &preview.after, review);
+        }
+    }
+    return count > 0;
+}
+
+/* ---- the request ---- */
+
 static json_t *review_request(const struct hm_module_ctx *ctx,
-                              const struct hm_request_sites *request)
+                              const struct hm_request_sites *request, struct hm_bytes decided)
 {
     HM_LOCAL(hm_site_preview, preview);
-    HM_LOCAL(hm_site_effects, effects);
     HM_LOCAL(hm_buf, why);
     const struct hm_site_batch *batch = &preview.batch;
     if (!hm_site_preview_make(&preview, hm_module_state_machine(ctx), request)) {
@@ -246,17 +330,12 @@ static json_t *review_request(const struct hm_module_ctx *ctx,
     if (adds_redirect_loop(hm_module_records(ctx), &preview, &why)) {
         return describe_refusal(HM_BAD_ARGUMENT, hm_buf_view(&why), -1);
     }
-    hm_sites_compare(hm_module_records(ctx), &preview,
-                     &(struct hm_instance_source){visit_instances, ctx}, &effects);
-    json_t *list = hm_site_effects_to_json(&effects);
-    json_t *warnings = warn_of_static_records(ctx, batch);
-    warn_of_added_instances(&effects, warnings);
-    hm_login_support_review(ctx, batch, list, warnings);
-    hm_guard_review(hm_module_records(ctx), &preview, list);
-    const struct hm_view *view = hm_state_view(hm_module_state_machine(ctx));
-    hm_upstream_review(view, &preview, list);
-    warn_of_unenforced_guards(view, &preview, warnings);
-    return json_pack("{s:o, s:o}", "effects", list, "warnings", warnings);
+    json_t *review =
+        json_pack("{s:[], s:o}", "effects", "warnings", warn_of_static_records(ctx, batch));
+    if (decided.size == 0 || !compare_kept_rules(ctx, &preview, decided, review)) {
+        compare_records(ctx, hm_module_records(ctx), &preview, review);
+    }
+    return review;
 }
 
 void hm_site_review_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
@@ -264,10 +343,11 @@ void hm_site_review_on_request(struct hm_module_ctx *ctx, const struct hm_role_r
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, body);
     struct hm_sites_command command;
-    if (!hm_site_requests_accept(ctx, request, &arena, &command)) {
+    struct hm_bytes decided;
+    if (!hm_site_requests_accept(ctx, request, &arena, &command, &decided)) {
         return;
     }
-    json_auto_t *review = review_request(ctx, &command.request);
+    json_auto_t *review = review_request(ctx, &command.request, decided);
     hm_json_append(review, JSON_COMPACT, &body);
     hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }

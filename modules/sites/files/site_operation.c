@@ -46,6 +46,9 @@ static void encode_command(struct hm_site_operation *operation)
                                              .changes_count = (uint32_t)operation->plan.count,
                                              .take_over = may_take_over(operation)};
     hm_buf_clear(&operation->body);
+    if (operation->plan.kept) {
+        hm_wire_put_bytes(&operation->body, hm_buf_view(&operation->plan.decided));
+    }
     hm_message_encode(&operation->body,
                       &HM_MSG(sites_command, .request = request, .timeout_ms = operation->wait_ms));
 }
@@ -107,16 +110,20 @@ bool hm_site_operation_next(struct hm_site_operation *operation, struct hm_site_
         query->wait_ms = operation->wait_ms;
         hm_message_encode(&operation->body, &HM_MSG(sites_command, .timeout_ms = 0));
         break;
+    case HM_SITE_STEP_KEPT:
+        query->number = HM_SITE_REQUEST_LIST_KEPT;
+        break;
     case HM_SITE_STEP_LIST:
         query->number = HM_SITE_REQUEST_LIST;
         hm_buf_set(&operation->body, find_page_start(operation));
         break;
     case HM_SITE_STEP_REVIEW:
-        query->number = HM_SITE_REQUEST_REVIEW;
+        query->number =
+            operation->plan.kept ? HM_SITE_REQUEST_REVIEW_DECISION : HM_SITE_REQUEST_REVIEW;
         encode_command(operation);
         break;
     case HM_SITE_STEP_COMMIT:
-        query->number = HM_SITE_REQUEST_CHANGE;
+        query->number = operation->plan.kept ? HM_SITE_REQUEST_DECIDE : HM_SITE_REQUEST_CHANGE;
         query->wait_ms = operation->wait_ms;
         encode_command(operation);
         break;
@@ -161,6 +168,15 @@ static void prepare_change(struct hm_site_operation *operation)
                   hm_site_plan_describe(&operation->plan, &operation->inventory), "effects",
                   "unchanged", (json_int_t)operation->plan.unchanged_count, "dry_run",
                   operation->is_dry_run, "index", 0, "total", 0, "applied", 0, "missing", "failed");
+    if (operation->verb == HM_SITE_VERB_DELETE &&
+        operation->plan.count + operation->plan.kept_count == 0) {
+        json_array_append_new(
+            operation->warnings,
+            json_sprintf(
+                "%s is not declared, and no nginx has reported that it keeps the site. The "
+                "deletion affects only an nginx that returns with rules from before the restore",
+                operation->name));
+    }
     operation->step = HM_SITE_STEP_REVIEW;
 }
 
@@ -199,6 +215,22 @@ static void take_page(struct hm_site_operation *operation, struct hm_bytes body)
     if (is_last || (last.size && hm_bytes_compare(find_page_start(operation), last) >= 0)) {
         use_inventory(operation);
     }
+}
+
+/* Release 2.1 does not know the request, and its reply has no body. */
+static void take_kept_sites(struct hm_site_operation *operation, struct hm_bytes body)
+{
+    operation->step = HM_SITE_STEP_LIST;
+    if (body.size == 0) {
+        return;
+    }
+    bool is_last = false;
+    enum hm_status status = hm_site_inventory_add_page(&operation->kept, body, &is_last);
+    if (status != HM_OK) {
+        reject_response(operation, status);
+        return;
+    }
+    operation->plan.kept = &operation->kept;
 }
 
 /* `change` is an untrusted position in the plan. */
@@ -304,7 +336,7 @@ static void take_report(struct hm_site_operation *operation, struct hm_bytes bod
         return;
     }
     if (operation->step == HM_SITE_STEP_SYNC) {
-        operation->step = HM_SITE_STEP_LIST;
+        operation->step = HM_SITE_STEP_KEPT;
         return;
     }
     json_t *result = operation->result;
@@ -322,7 +354,10 @@ void hm_site_operation_input(struct hm_site_operation *operation, const struct h
     if (!operation->warnings) {
         operation->warnings = json_array();
     }
-    if (reply->status != HM_OK) {
+    if (operation->step == HM_SITE_STEP_KEPT &&
+        (reply->status == HM_OK || reply->status == HM_WRONG_FEATURE)) {
+        take_kept_sites(operation, reply->data);
+    } else if (reply->status != HM_OK) {
         fail_with_reason(operation, reply->status, reply->reason);
     } else if (operation->step == HM_SITE_STEP_LIST) {
         take_page(operation, reply->data);
@@ -340,6 +375,7 @@ void hm_site_operation_fini(struct hm_site_operation *operation)
     json_decref(operation->result);
     json_decref(operation->warnings);
     hm_site_inventory_fini(&operation->inventory);
+    hm_site_inventory_fini(&operation->kept);
     hm_site_plan_fini(&operation->plan);
     hm_buf_fini(&operation->body);
 }

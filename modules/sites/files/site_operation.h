@@ -20,6 +20,7 @@ static inline bool hm_site_verb_is_change(enum hm_site_verb verb)
 /* The next request. An operation skips the steps that it does not need. */
 enum hm_site_step {
     HM_SITE_STEP_SYNC,   /* an empty commit, so that a lagging node cannot report "unchanged" */
+    HM_SITE_STEP_KEPT,   /* the sites that nginx keeps after a restore */
     HM_SITE_STEP_LIST,   /* a page of the names, from a control node */
     HM_SITE_STEP_REVIEW, /* the comparison of the states before and after the plan */
     HM_SITE_STEP_COMMIT, /* the only step that changes the cluster */
@@ -51,6 +52,7 @@ struct hm_site_operation {
     struct hm_site_inventory inventory; /* complete after a read or a list */
 
     /* Private: */
+    struct hm_site_inventory kept;
     struct hm_site_plan plan;
     struct hm_buf body;
 };

@@ -16,10 +16,17 @@ struct hm_site_plan {
     struct hm_site_change *changes;
     size_t count;
     size_t unchanged_count;
+    /* An input: while the marker of a restore exists, the sites that nginx keeps. Else nullptr. */
+    const struct hm_site_inventory *kept;
+    /* The changes that only nginx needs, because the cluster has their result already. */
+    struct hm_site_change *kept_changes;
+    size_t kept_count;
+    struct hm_buf decided; /* with `kept`: a line for each name that the command covers */
 };
 
-/* Fill the empty `plan`. On failure, they append the reason to `why`, and return HM_DENIED,
- * HM_CONFLICT, HM_NOT_FOUND or HM_TOO_LARGE; the plan must then only be freed. */
+/* Fill `plan`, which must be empty except for `kept`. On failure, they append the reason to `why`,
+ * and return HM_DENIED, HM_CONFLICT, HM_NOT_FOUND or HM_TOO_LARGE; the plan must then only be
+ * freed. */
 HM_MUST_USE enum hm_status hm_site_plan_apply(struct hm_site_plan *plan,
                                               const struct hm_site_inventory *inventory,
                                               const struct hm_site_file *file,

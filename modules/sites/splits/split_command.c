@@ -80,21 +80,6 @@ static int list_splits(struct hm_cli *cli, const char *service)
     return EXIT_OK;
 }
 
-static void put_undo_command(const char *service, const struct hm_split *previous,
-                             struct hm_buf *out)
-{
-    bool resembles_option =
-        HM_FIND(previous->shares, previous->count, share, share->tag.text[0] == '-');
-    const char *option = "";
-    if (previous->count == 0) {
-        option = "--clear";
-    } else if (resembles_option) {
-        option = "-- ";
-    }
-    hm_buf_printf(out, "hivemind split %s %s", service, option);
-    hm_split_describe(previous, out);
-}
-
 /* Appends the sites that the split excludes, and the sites and routes that it has taken down. */
 static void join_excluded_sites(json_t *report, struct hm_buf *out)
 {
@@ -144,7 +129,7 @@ static int print_report(struct hm_cli *cli, const char *service, const struct hm
     json_t *missing = json_object_get(report, "missing");
     long long total = json_integer_value(json_object_get(report, "total"));
     hm_split_describe(split, &shares);
-    put_undo_command(service, &previous, &undo);
+    hm_split_write_command(service, &previous, &undo);
     hm_cli_print(cli, "service %s %s%s: committed, and applied by %lld of %lld nginx nodes",
                  service, split->count ? "is split " : "has no split", hm_buf_text(&shares),
                  total - (long long)json_array_size(missing), total);

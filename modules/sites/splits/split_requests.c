@@ -6,6 +6,7 @@
 #include "core/service/availability.h"
 #include "core/service/traffic_split.h"
 #include "core/state/sites/declared_sites.h"
+#include "core/state/sites/kept_rules.h"
 #include "modules/sites/nginx_fanout.h"
 #include "modules/sites/setting_review.h"
 #include "ngx_hivemind/protocol/requests.h"
@@ -247,13 +248,48 @@ static enum hm_status read_change(struct hm_module_ctx *ctx, struct hm_bytes bod
     return change->split.count ? check_instances(ctx, change, why) : HM_OK;
 }
 
+/* After a restore, the previous split is the split that nginx keeps. */
+static void read_previous(const struct hm_module_ctx *ctx, struct hm_split_change *change)
+{
+    HM_LOCAL(hm_kept_report, kept);
+    const struct hm_records *records = hm_module_records(ctx);
+    const struct hm_bytes service = hm_name_bytes(&change->service);
+    hm_kept_reports_merge(&kept, records, nullptr);
+    const struct hm_record *record = hm_records_of(&kept.rules.records, HM_SCOPE_SPLITS, service);
+    if (!record) {
+        record = hm_records_of(records, HM_SCOPE_SPLITS, service);
+    }
+    if (record) {
+        (void)hm_split_read(record->value, &change->previous, nullptr);
+    }
+}
+
+/* Writes the split, and after a restore also the decision. Returns the id of the write. */
+static uint64_t write_split(struct hm_module_ctx *ctx, const struct hm_split_change *change)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, value);
+    const struct hm_module_record *record = find_record(ctx, change);
+    const struct hm_bytes service = hm_name_bytes(&change->service);
+    const struct hm_bytes decision = hm_restore_decision_key(HM_SCOPE_SPLITS, service, &arena);
+    hm_split_write(&change->split, &value);
+    struct hm_module_condition same = {hm_name_of(HM_SCOPE_SPLITS), service,
+                                       record ? record->index : 0};
+    struct hm_module_change changes[] = {
+        {same.scope, service, value.size > 0, hm_buf_view(&value)},
+        {hm_name_of(HM_SCOPE_RESTORE), decision, true},
+    };
+    const bool decides = hm_restore_needs_decision(hm_module_records(ctx), decision);
+    return hm_module_write(ctx, &(struct hm_module_write){&same, 1, changes, decides ? 2 : 1},
+                           hm_max(change->until, hm_module_now(ctx) + COMMIT_MS_MIN));
+}
+
 /* The write is conditional, so that `previous` is the split that the change replaces. */
 void hm_split_requests_set(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     struct hm_split_requests *requests = hm_module_state(ctx);
     struct hm_split_change change = {.token = request->token};
     HM_LOCAL(hm_buf, why);
-    HM_LOCAL(hm_buf, value);
     enum hm_status status = read_change(ctx, request->body, &change, &why);
     if (status == HM_OK && requests->count == CHANGES_MAX) {
         hm_buf_printf(&why, "too many pending splits (limit: %u): try again", CHANGES_MAX);
@@ -263,14 +299,8 @@ void hm_split_requests_set(struct hm_module_ctx *ctx, const struct hm_role_reque
         refuse_request(ctx, request->token, status, hm_buf_view(&why));
         return;
     }
-    const struct hm_module_record *record = find_record(ctx, &change);
-    if (record) {
-        (void)hm_split_read(record->value, &change.previous, NULL);
-    }
-    hm_split_write(&change.split, &value);
-    change.write = hm_role_write(ctx, HM_SCOPE_SPLITS, hm_name_bytes(&change.service),
-                                 record ? record->index : 0, hm_buf_view(&value),
-                                 hm_max(change.until - hm_module_now(ctx), (hm_ms)COMMIT_MS_MIN));
+    read_previous(ctx, &change);
+    change.write = write_split(ctx, &change);
     HM_APPEND(requests->changes, requests->count) = change;
 }
 

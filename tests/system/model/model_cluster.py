@@ -363,6 +363,7 @@ class LiveCluster:
 
     def restore(self):
         node, = self.controls
+        splits = self.read_splits()
         node.kill()
         done = hivemind("control", "restore", self.dir / "control.backup", "-c", node.file, "--replace", "--yes")
         assert done.returncode == 0, done.stderr
@@ -372,4 +373,18 @@ class LiveCluster:
             until(f"{socket} follows the restored node",
                   lambda: f"\nhivemind_epoch {epoch}\n" in hivemind("metrics", "--socket", socket).stdout, 60)
         self.wait_until_joined()
+        self.decide_kept_rules(splits)
         self.wait_for_removals()
+
+    def read_splits(self):
+        return {split["service"]: split["shares"] for split in self.control.json("split")}
+
+    def decide_kept_rules(self, kept_splits):
+        """nginx keeps its rules after a restore. The operator chooses the restored sites, and ends each split that differs."""
+        file, splits = self.dir / "restored.yaml", self.read_splits()
+        file.write_text(self.control.cli("site export").stdout)
+        commands = [("site apply", file, "--prune", "--yes", "--force")]
+        commands += [("split", service, "--clear") for service in sorted(splits | kept_splits) if splits.get(service) != kept_splits.get(service)]
+        for command in commands:
+            done = self.control.cli(*command)
+            assert done.returncode == 0, done

@@ -190,7 +190,7 @@ class Run:
         the instances of the backup, until their hosts have announced again."""
         states = [self.previous_router.state, self.state]
         if self.step.verb == "restore":
-            states += self.state.states_during_restore()
+            states += self.state.states_during_restore(self.previous_router.state.committed)
         for state in list(states):
             for site, last in self.last_routers.items():
                 if site in self.lingering and site not in state.committed.owners:

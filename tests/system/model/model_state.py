@@ -3,6 +3,7 @@
 The rules come from the manual: register-services.md, health-checks.md, drain-and-maintenance.md and containers.md."""
 
 import copy
+import dataclasses
 import itertools
 
 from model_committed import Committed
@@ -218,24 +219,29 @@ class State:
 
     def restored_states(self):
         """Yields the committed state for each order of the hosts. The running hosts publish their registrations again, and the
-        missing hosts then fail."""
+        missing hosts then fail. The operator ends each split that has changed since the backup."""
         running = [host for host in HOSTS if self.hosts[host] == "running"]
         missing = self.backup.instances.keys() - running
         for returns, failures in itertools.product(itertools.permutations(running), itertools.permutations(missing)):
             committed = copy.deepcopy(self.backup)
+            committed.splits = {service: shares for service, shares in committed.splits.items() if self.committed.splits.get(service) == shares}
             for host in returns:
                 self.publish(host, committed)
             for host in failures:
                 committed.fail_host(host)
             yield committed
 
-    def states_during_restore(self):
-        """Returns the restored declarations with the current instances, and with the instances of the backup."""
-        current, saved = copy.copy(self), copy.copy(self)
-        current.committed = saved.committed = self.backup
-        saved.registrations = {instance.key: instance for instance in self.backup.all_instances()}
-        saved.hosts = dict.fromkeys(HOSTS, "running")
-        return [current, saved]
+    def states_during_restore(self, before):
+        """Yields the rules that nginx keeps from the committed state `before`, and the rules after the operator's decisions. Each
+        has the current instances, or the instances of the backup."""
+        owners = {site: owner for site, owner in self.backup.owners.items() if site not in self.backup.declared} | before.owners
+        kept = dataclasses.replace(self.backup, declared=before.declared, owners=owners)
+        for sites, splits in (kept, before.splits), (self.backup, before.splits), (self.backup, self.committed.splits):
+            current, saved = copy.copy(self), copy.copy(self)
+            current.committed = saved.committed = dataclasses.replace(sites, splits=splits)
+            saved.registrations = {instance.key: instance for instance in self.backup.all_instances()}
+            saved.hosts = dict.fromkeys(HOSTS, "running")
+            yield from (current, saved)
 
     def with_withdrawn_site(self, site, last):
         """Returns a copy in which a site still has its owner and its declaration from the committed state `last`. A takeover

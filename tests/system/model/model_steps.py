@@ -14,7 +14,7 @@
                    [--route PREFIX=[SERVICE][,strip][,any|NETWORK..][,KEY=VALUE]..]..     model_rules.py lists the options
     c1: site-delete SITE                            both site steps repeat a refused command with --force
     c1: site-reapply                                applies the output of `site export`
-    c1: backup|restore
+    c1: backup|restore                              the operator then chooses the restored sites, and ends the splits that differ
     c1: await-alerts                                waits until the critical problems have lasted long enough to alert
     c1|d1|p1: restart|reboot                        a reboot kills the daemon, and also restarts its alert command
     control: lose-leader|lose-quorum|repair         a scenario with these steps has three control nodes, and no restore

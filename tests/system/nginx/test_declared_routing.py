@@ -276,7 +276,10 @@ def test_declared_sites_survive_crashes_lost_quorum_and_restore():
         done = hivemind("control", "restore", backup, "-c", control.file, "--yes")
         assert "hivemind site apply" in done.stdout, done
         control.start()
-        until("the declaration of the backup applies", lambda: responses(own, "shop") == {"200 shop /"}, 60)
+        until("nginx follows the restored node", lambda: "3 of 3" in try_apply(control, site("docs"), options=["--force"]).stdout, 60)
+        assert responses(own, "shop") == responses(own, "admin") == {"403"}
+        apply(control, site("shop", restricted), options=["--prune", "--yes", "--force"])
+        own.expect("200 shop /", host_of("shop"))
         assert responses(own, "shop", "/admin") == {"403"}
         assert responses(own, "admin") == {"404"}
         assert "3 of 3" in until("nginx confirms again", lambda: try_apply(control, site("shop", allow=[OFFICE])).stdout)

@@ -65,7 +65,7 @@ READERS = {
 OF_ALL = ["status --all", "metrics", "doctor", "events", "GET status"]
 SCOPES = """dc.state dc.gips dns.zones dns.zones_named dns.zones_consul dns.zone_options dns.zone_records dns.zone_files dns.zone_updates dns.secrets
             dns.vhosts_allow store.datasets autoscaler.orders vip.addresses nginx.https http.keys http.key_sessions http.key_delays
-            dc.dns dc.federation vip.dns dns.approvals control.splits"""
+            dc.dns dc.federation vip.dns dns.approvals control.splits control.restore nginx.kept_rules"""
 ROLE_OF = {scope: scope.split(".")[0] for scope in SCOPES.split()}
 
 
@@ -134,6 +134,7 @@ dns:
         self.read(c1, "UPDATE")
         self.write("vip.dns", "10.9.0.100", "\2" + ZONE)  # as by `vip add --sites`
         self.write("dns.approvals", "vip 10.9.0.100", "1")
+        self.write("control.restore", f"marker {1:016x}", "\1\1\1\1")  # as by a recovery; nginx then writes its report
         until("a certificate is ordered", lambda: "PRIVATE KEY" in https(self.nginx, "export", "shop.example"), 60)
         for scope in ROLE_OF:
             until(f"scope {scope} has a record", lambda: self.records(scope))

@@ -10,6 +10,7 @@ unit_tests += [
   ['ngx_paths', files('test_ngx_paths.c'), [ngx_table, node]],
   ['ngx_retries', files('test_ngx_retries.c'), [ngx_table, base]],
   ['ngx_routes', files('test_ngx_routes.c'), [ngx_table, node]],
+  ['ngx_rule_copy', files('test_ngx_rule_copy.c', '../../../ngx_hivemind/node/rule_copy.c'), [node]],
   ['ngx_selection', files('test_ngx_selection.c'), [ngx_table, base]],
   ['ngx_sessions', files('test_ngx_sessions.c'), [ngx_table, base]],
   ['ngx_table', files('test_ngx_table.c'), [ngx_table, base]],

@@ -22,6 +22,7 @@ static const struct {
     [HM_PROBLEM_NODE_UNHEALTHY] = {"node_unhealthy", CRITICAL},
     [HM_PROBLEM_ROLE_FAILING] = {"role_failing", CRITICAL},
     [HM_PROBLEM_ROLE_DOWN] = {"role_down", CRITICAL},
+    [HM_PROBLEM_RULES_UNDECIDED] = {"rules_undecided", CRITICAL},
     [HM_PROBLEM_SERVICE_DOWN] = {"service_down", CRITICAL},
     [HM_PROBLEM_SITE_FAILED] = {"site_unavailable", CRITICAL},
     [HM_PROBLEM_ROUTE_BROKEN] = {"route_broken", CRITICAL},

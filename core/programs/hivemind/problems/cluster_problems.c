@@ -3,6 +3,7 @@
 #include "core/programs/hivemind/output/service_errors.h"
 #include "core/programs/hivemind/problems/failed_nodes.h"
 #include "core/programs/hivemind/problems/problem_tracking.h"
+#include "core/programs/hivemind/problems/undecided_rules.h"
 #include "core/service/availability_text.h"
 #include "core/service/site_advice.h"
 #include "core/state/authorization/authorization.h"
@@ -151,6 +152,7 @@ static void check_queries(struct report *report)
         [HM_SURVEY_TOKENS] = "join tokens",
         [HM_SURVEY_BROKEN_ROUTES] = "routes",
         [HM_SURVEY_TOKEN_LIFETIMES] = "lifetimes of the join tokens",
+        [HM_SURVEY_UNDECIDED_RULES] = "rules that nginx keeps after a restore",
         [HM_SURVEY_SPLITS] = "traffic splits",
         [HM_SURVEY_TRAFFIC] = "traffic figures",
         [HM_SURVEY_SITES] = "outages",
@@ -631,6 +633,7 @@ json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_
     check_roles(&report);
     report.list.source = HM_PROBLEM_SOURCE_CATALOG;
     check_services(&report);
+    hm_undecided_rules_report(survey->undecided_rules, &report.list);
     check_splits(&report);
     check_tokens(&report);
     check_modules(&report);

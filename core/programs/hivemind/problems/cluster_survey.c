@@ -6,6 +6,7 @@
 #include "core/wire/departure_requests.h"
 #include "core/wire/node_conditions.h"
 #include "core/wire/setting_review.h"
+#include "core/wire/site_requests.h"
 
 #include <hivemind/sites.h>
 
@@ -108,6 +109,10 @@ static bool make_query(const struct hm_cluster_survey *survey, struct hm_message
         *query = HM_MSG(role_call, .role = hm_name_of("control"),
                         .number = HM_BROKEN_ROUTES_REQUEST, .timeout_ms = ROLE_TIMEOUT_MS);
         return reaches_control && !hm_cluster_survey_lacks_quorum(survey);
+    case HM_SURVEY_UNDECIDED_RULES:
+        *query = HM_MSG(role_call, .role = hm_name_of("control"),
+                        .number = HM_SITE_REQUEST_LIST_UNDECIDED, .timeout_ms = ROLE_TIMEOUT_MS);
+        return reaches_control && !hm_cluster_survey_lacks_quorum(survey);
     case HM_SURVEY_SPLITS:
         *query = HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SPLIT_REQUEST_LIST,
                         .timeout_ms = ROLE_TIMEOUT_MS);
@@ -178,12 +183,13 @@ static void record_departures(struct hm_cluster_survey *survey, const struct hm_
 }
 
 static const enum hm_message_kind reply_kinds[HM_SURVEY_DONE] = {
-    [HM_SURVEY_STATUS] = HM_MSG_status_reply,   [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
-    [HM_SURVEY_MEMBERS] = HM_MSG_members_reply, [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
-    [HM_SURVEY_DEPARTURES] = HM_MSG_answer,     [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
-    [HM_SURVEY_BROKEN_ROUTES] = HM_MSG_answer,  [HM_SURVEY_TOKEN_LIFETIMES] = HM_MSG_answer,
-    [HM_SURVEY_SPLITS] = HM_MSG_answer,         [HM_SURVEY_TRAFFIC] = HM_MSG_answer,
-    [HM_SURVEY_ROLES] = HM_MSG_answer,          [HM_SURVEY_SITES] = HM_MSG_instances_reply,
+    [HM_SURVEY_STATUS] = HM_MSG_status_reply,    [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
+    [HM_SURVEY_MEMBERS] = HM_MSG_members_reply,  [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
+    [HM_SURVEY_DEPARTURES] = HM_MSG_answer,      [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
+    [HM_SURVEY_BROKEN_ROUTES] = HM_MSG_answer,   [HM_SURVEY_TOKEN_LIFETIMES] = HM_MSG_answer,
+    [HM_SURVEY_SPLITS] = HM_MSG_answer,          [HM_SURVEY_TRAFFIC] = HM_MSG_answer,
+    [HM_SURVEY_ROLES] = HM_MSG_answer,           [HM_SURVEY_SITES] = HM_MSG_instances_reply,
+    [HM_SURVEY_UNDECIDED_RULES] = HM_MSG_answer,
 };
 
 void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
@@ -235,6 +241,12 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
         break;
     case HM_SURVEY_TOKEN_LIFETIMES: /* after a failure, all tokens count as long-lived */
         survey->short_lived_tokens = hm_arena_copy(&survey->arena, reply->answer.data);
+        break;
+    case HM_SURVEY_UNDECIDED_RULES: /* release 2.1 does not know the request */
+        if (reply->answer.status != HM_WRONG_FEATURE &&
+            check_status(survey, reply->answer.status, reply->answer.reason)) {
+            survey->undecided_rules = hm_arena_copy(&survey->arena, reply->answer.data);
+        }
         break;
     case HM_SURVEY_SPLITS:
         if (check_status(survey, reply->answer.status, reply->answer.reason)) {

@@ -121,9 +121,9 @@ void hm_backup_reader_describe_splits(const struct hm_backup_check *check, struc
     }
     if (lines.size) {
         hm_buf_printf(out,
-                      "  - These traffic splits of the backup apply again. If no listed version "
-                      "still runs, clients get status 502 until you change the split, or run "
-                      "`hivemind split NAME --clear`:\n%s",
+                      "  - The backup has these traffic splits, which a new nginx applies. If no "
+                      "listed version still runs, its clients get status 502 until you change the "
+                      "split, or run `hivemind split NAME --clear`:\n%s",
                       hm_buf_text(&lines));
     }
 }

@@ -384,8 +384,9 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
             "after the backup. If a revoked machine received role dns or nginx "
             "after the backup, run `hivemind revoke --secrets`.\n"
             "  - Repeat each `hivemind announce` with --take-over that you ran after the backup.\n"
-            "  - If you declare sites, run `hivemind site apply` with each of your "
-            "files: restrictions that you added after the backup are lost.\n"
+            "  - Run `hivemind doctor`: nginx keeps the sites and splits that changed after "
+            "the backup until you choose a version. A new nginx uses the backup's version, so "
+            "first run `hivemind site apply` with each of your files.\n"
             "  - If a control node was stolen or compromised, rotate both keys: see "
             "`hivemind help compromised-control-node`.\n");
         note_hold(restore, check);

@@ -1,0 +1,92 @@
+#include "modules/sites/kept_listing.h"
+
+#include "core/programs/hivemind/output/json.h"
+#include "core/service/traffic_split.h"
+#include "core/state/sites/kept_rules.h"
+
+/* The reports of several nodes can together exceed the size of a reply. */
+static constexpr size_t PAGE_BYTES_MAX = 2 * HM_KEPT_REPORT_BYTES_MAX;
+static constexpr size_t UNDECIDED_NAMES_MAX = 100;
+
+void hm_kept_listing_list_sites(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    const struct hm_records *records = hm_module_records(ctx);
+    if (!hm_restore_marker_newest(records).generation) {
+        hm_module_reply(ctx, request->token, &(struct hm_reply){});
+        return;
+    }
+    HM_LOCAL(hm_kept_report, merged);
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, body);
+    hm_kept_reports_merge(&merged, records, nullptr);
+    const struct hm_range range = hm_records_range(&merged.rules.records, HM_SCOPE_SITES);
+    const size_t count = hm_min(range.end - range.first, HM_KEPT_REPORT_NAMES_MAX);
+    struct hm_listed_site *sites = hm_arena_alloc(&arena, count + 1, sizeof *sites);
+    uint32_t listed = 0;
+    for (size_t bytes = 0; listed < count && bytes < PAGE_BYTES_MAX; listed++) {
+        const struct hm_record *rule = merged.rules.records.items[range.first + listed];
+        const struct hm_declared_name name = hm_declared_name_read(rule, &arena);
+        const uint8_t source = rule->value.size ? HM_SITE_SOURCE_DECLARED : HM_SITE_SOURCE_UNKNOWN;
+        sites[listed] = (struct hm_listed_site){name.site, name.target, source};
+        bytes += rule->key.size + rule->value.size;
+    }
+    hm_message_encode(&body,
+                      &HM_MSG(sites_page, .sites = sites, .sites_count = listed, .last = true));
+    hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
+}
+
+/* `record` may be nullptr. */
+static bool is_site(const struct hm_record *record)
+{
+    HM_LOCAL(hm_arena, arena);
+    return record && record->value.size && hm_declared_name_read(record, &arena).target.size == 0;
+}
+
+/* `record` may be nullptr. An invalid split is empty, as it is for nginx. */
+static json_t *describe_split(const struct hm_record *record)
+{
+    HM_LOCAL(hm_buf, value);
+    struct hm_split split;
+    if (record && hm_split_read(record->value, &split, nullptr)) {
+        hm_split_write(&split, &value);
+    }
+    return json_string(hm_buf_text(&value));
+}
+
+/* Returns nullptr for a redirect, which is decided with its site. */
+static json_t *describe_rule(const struct hm_records *records, const struct hm_record *rule)
+{
+    const struct hm_record *restored = hm_records_find(records, &rule->scope, rule->key);
+    if (hm_name_is(&rule->scope, HM_SCOPE_SPLITS)) {
+        return json_pack("{s:o, s:o, s:o}", "split", hm_json_text(rule->key), "kept",
+                         describe_split(rule), "restored", describe_split(restored));
+    }
+    if (!is_site(rule) && !is_site(restored)) {
+        return nullptr;
+    }
+    return json_pack("{s:o, s:b, s:b}", "site", hm_json_text(rule->key), "kept",
+                     rule->value.size > 0, "restored", restored != nullptr);
+}
+
+void hm_kept_listing_list_undecided(struct hm_module_ctx *ctx,
+                                    const struct hm_role_request *request)
+{
+    HM_LOCAL(hm_kept_report, merged);
+    HM_LOCAL(hm_buf, nodes);
+    HM_LOCAL(hm_buf, body);
+    const struct hm_records *records = hm_module_records(ctx);
+    hm_kept_reports_merge(&merged, records, &nodes);
+    json_t *names = json_array();
+    bool is_partial = merged.is_partial;
+    HM_EACH(merged.rules.records.items, merged.rules.records.count, rule) {
+        if (json_array_size(names) == UNDECIDED_NAMES_MAX) {
+            is_partial = true;
+            break;
+        }
+        json_array_append_new(names, describe_rule(records, *rule));
+    }
+    json_auto_t *reply = json_pack("{s:o, s:o, s:b}", "nodes", hm_json_text(hm_buf_view(&nodes)),
+                                   "names", names, "partial", is_partial);
+    hm_json_append(reply, JSON_COMPACT, &body);
+    hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
+}

@@ -1,0 +1,179 @@
+"""Tests that nginx keeps its sites and splits after a restore, until a command decides them."""
+
+import json
+import re
+import shutil
+import urllib.error
+import urllib.request
+
+import pytest
+
+import namespaces
+import previous_release
+from cluster import HIVEMIND, Cluster, free_ports, hivemind, until
+from secure import run_ok
+from site_cluster import GeneratedProxy, Sites, start_application
+from site_file import apply, force, route, site, try_apply
+from site_proxy import announce
+
+pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net"), pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
+
+OFFICE = "127.0.0.7"  # other requests come from 127.0.0.1
+SHOP, PREVIEW, WIKI, BLOG, CART = (f"{label}.corp.internal" for label in ("shop", "pr42", "wiki", "blog", "cart"))
+OPEN_SHOP, CLOSED_SHOP = site(SHOP, "shop"), site(SHOP, "shop", route("/admin", allow=[OFFICE]))
+
+
+def run_service(host, service, *options, name=None):
+    announce(host, service, start_application(name or service), *options)
+
+
+def back_up(control):
+    run_ok(control, "control backup", control.cluster.dir / "backup")
+
+
+def restore(control):
+    control.kill()
+    shutil.rmtree(control.data)
+    control.file.write_text(control.file.read_text().replace("bootstrap: true, ", ""))
+    done = hivemind("control", "restore", control.cluster.dir / "backup", "-c", control.file, "--yes")
+    assert done.returncode == 0 and "`hivemind doctor`" in done.stdout, done
+    until("the restored node is ready", control.start().is_healthy, 60)
+
+
+def find_problem(control):
+    """Returns the text of the finding of `doctor` about the kept rules, or None."""
+    findings = control.json("doctor")["findings"]
+    return next((text for text in map(json.dumps, findings) if "before the restore" in text), None)
+
+
+def await_problem(control, *nodes):
+    return until(f"doctor names {nodes}", lambda: (text := find_problem(control)) and all(node in text for node in nodes) and text, 60)
+
+
+def responses(proxies, name, path="/", source="127.0.0.1"):
+    return {proxy.get(name, path, source) for proxy in proxies for _ in range(6)}
+
+
+def call_api(sites, token, method, path, body=None):
+    request = urllib.request.Request(f"http://127.0.0.1:{sites.api}{path}", body and json.dumps(body).encode(),
+                                     {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}, method=method)
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=30) as response:
+            return response.status
+    except urllib.error.HTTPError as error:
+        return error.code
+
+
+def test_nginx_keeps_its_rules_until_the_operator_decides():
+    token = "b" * 32
+    with Sites(tokens={token: f"write {BLOG} blog {WIKI}"}) as sites:
+        control, host, proxies = sites.control, sites.hosts[0], sites.proxies
+        run_service(host, "shop", "--vhost", SHOP, "--vhost", PREVIEW)
+        run_service(host, "blog")
+        run_service(host, "cart", "--tag", "v1", name="v1")
+        apply(control, OPEN_SHOP, site(BLOG, "blog"), site(CART, "cart"))
+        back_up(control)
+        force(control, CLOSED_SHOP, site(WIKI, "wiki", allow=[OFFICE]))
+        run_service(host, "wiki", "--vhost", WIKI)
+        run_ok(control, "site delete", BLOG, "--force")
+        run_ok(control, "split cart v1=100")
+        run_service(sites.hosts[1], "cart", "--tag", "v2", name="v2")
+        restore(control)
+
+        problem = await_problem(control, "h0-nginx", "h1-nginx")
+        keep, revert = (re.findall("`hivemind (.*?)`", part) for part in problem.split("To use the restored rules"))
+        assert keep == [f"site delete {BLOG}", "site apply FILE", "split cart v1=100"], problem
+        assert revert == ["site export | hivemind site apply -", f"site delete {WIKI}", "split cart --clear"], problem
+        proxies[0].stop()
+        proxies[0].start()
+        until("both nodes follow the cluster", lambda: "2 of 2" in try_apply(control, site(CART, "cart")).stdout)
+        sites.expect("200 wiki /", WIKI, "/", OFFICE)
+        sites.expect("200 shop /", PREVIEW)
+        for name, path in (SHOP, "/admin"), (PREVIEW, "/admin"), (WIKI, "/"):
+            assert responses(proxies, name, path) == {"403"}
+        assert responses(proxies, BLOG) == {"404"}
+        assert responses(proxies, CART) == {"200 v1 /"}
+
+        # The commands compare with the kept rules, although the cluster has their result already.
+        refused = try_apply(control, OPEN_SHOP)
+        assert refused.returncode and "/admin" in refused.stderr and f"{SHOP}: changed" in refused.stdout, refused
+        refused = control.cli("site delete", WIKI)
+        assert refused.returncode and "--force" in refused.stderr, refused
+        assert call_api(sites, token, "DELETE", f"/sites/{WIKI}?force=true") == 403  # the token lacks the kept service
+        assert responses(proxies, SHOP, "/admin") == responses(proxies, WIKI) == {"403"}
+
+        # Each command waits for nginx.
+        assert "1 changed" in force(control, OPEN_SHOP)
+        assert responses(proxies, SHOP, "/admin") == responses(proxies, PREVIEW, "/admin") == {"200 shop /admin"}
+        assert call_api(sites, token, "POST", "/sites", {"sites": [site(BLOG, "blog")]}) == 200
+        assert responses(proxies, BLOG) == {"200 blog /"}
+        assert "to undo: hivemind split cart v1=100" in control.cli("split cart --clear").stdout
+        sites.expect("200 v2 /", CART)
+        assert responses(proxies, WIKI) == {"403"}
+        run_ok(control, "site delete", WIKI, "--force")
+        assert responses(proxies, WIKI) == {"200 wiki /"}
+        assert not find_problem(control)
+        unknown = control.cli("site delete", "old.corp.internal")
+        assert unknown.returncode == 0 and "is not declared" in unknown.stdout, unknown
+
+
+@pytest.mark.full
+def test_an_nginx_from_before_the_backup_adopts_its_restrictions_and_its_split_hides_a_preview():
+    with Sites() as sites:
+        control, (stale, current) = sites.control, sites.proxies
+        run_service(sites.hosts[0], "shop")
+        run_service(sites.hosts[1], "cart", "--tag", "v1", name="v1")
+        apply(control, OPEN_SHOP, site(CART, "cart"))
+        until("the copy is saved", lambda: any(SHOP.encode() in file.read_bytes() for file in (stale.dir / "state").rglob("*rules")))
+        stale.stop()
+        until("the restriction is applied", lambda: try_apply(control, CLOSED_SHOP).returncode == 0, 60)
+        run_ok(control, "split cart v1=100")
+        run_service(sites.hosts[0], "cart", "--tag", "v2", name="v2")
+        back_up(control)
+        sites.hosts[1].kill()
+        restore(control)
+        stale.start()
+        until("the restriction of the backup applies", lambda: stale.get(SHOP, "/admin") == "403", 60)
+        sites.expect("200 shop /", SHOP)
+        until("the host of v1 is removed", lambda: "h1" not in control.members(), 60)
+        until("v1 gets no request", lambda: responses((stale, current), CART) == {"502"}, 60)
+        assert not find_problem(control)
+
+
+@pytest.mark.full
+def test_voters_of_the_previous_release_replicate_the_marker_and_the_decisions():
+    old_program = previous_release.build() / "bin" / "hivemind"
+    namespaces.enter()
+    with Cluster() as cluster:
+        first, *ports = free_ports(4)
+        joins = f"join: {[f'127.0.0.1:{port}' for port in (first, *ports[:2])]}\n"
+        control = cluster.add("c1", first, "control", "control: {bootstrap: true, unresponsive_grace: 8s}\n")
+        host = cluster.add("h1", ports[2], "host", joins)
+        control.program = host.program = old_program  # the host holds the cluster at its level
+        for node in control, host:
+            until(f"{node.name} is ready", node.start().is_healthy)
+        with GeneratedProxy(cluster, "front", first) as proxy:
+            run_service(host, "shop")
+            apply(control, OPEN_SHOP)
+            back_up(control)
+            apply(control, CLOSED_SHOP)
+            control.program = HIVEMIND
+            restore(control)
+            await_problem(control, "front")
+            voters = [cluster.add(f"c{number}", port, "control", joins) for number, port in enumerate(ports[:2], 2)]
+            for voter in voters:
+                voter.program = old_program
+                voter.start()
+            until("there are three voters", lambda: control.facts().get("control.voters") == "3", 90)
+
+            # nginx now loads its records from the previous release.
+            control.stop()
+            until("the previous release leads", lambda: voters[0].leader() in ("c2", "c3"), 60)
+            proxy.stop()
+            proxy.start()
+            until("nginx follows that leader", lambda: "1 of 1" in try_apply(voters[0], OPEN_SHOP).stdout, 60)
+            assert responses([proxy], SHOP, "/admin") == {"403"}
+            until("c1 is ready", control.start().is_healthy, 60)
+            force(control, OPEN_SHOP)
+            assert responses([proxy], SHOP, "/admin") == {"200 shop /admin"}
+            until("all voters have the same events", lambda: len({node.facts()["index"] for node in (control, *voters)}) == 1)

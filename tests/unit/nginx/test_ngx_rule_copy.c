@@ -1,0 +1,293 @@
+/* Tests which sites and splits nginx keeps after a restore, and when the leader forgets the
+ * restore. Two state machines with the same first events are the lost cluster and its restored
+ * backup. */
+#include "core/service/traffic_split.h"
+#include "ngx_hivemind/node/rule_copy.h"
+#include "tests/unit/state/sites/site_world.h"
+
+#define BLOG "blog.example"
+#define WIKI "wiki.example"
+
+struct history {
+    struct world lost;
+    struct world restored;
+    struct hm_rule_copy copy;
+};
+
+static void history_fini(struct history *history)
+{
+    world_fini(&history->lost);
+    world_fini(&history->restored);
+    hm_rule_copy_fini(&history->copy);
+}
+
+static void begin_backup(struct world *world)
+{
+    begin_with_hosts(world);
+    declare(world, SHOP, "shop", "any");
+    declare(world, BLOG, "blog", "any");
+    declare(world, PREVIEW, "shop", "any");
+}
+
+/* After the backup, the shop is restricted and gets a redirect and a split, the wiki is declared,
+ * and the blog is deleted. */
+static void begin_history(struct history *history)
+{
+    struct world *lost = &history->lost;
+    begin_backup(lost);
+    begin_backup(&history->restored);
+    struct hm_domain redirect = {hm_bytes_of_text(WWW)};
+    struct hm_site_change shop = declaration_of(lost, SHOP, "shop", "private");
+    shop.site.redirects = &redirect;
+    shop.site.redirects_count = 1;
+    assert_int_equal(change_site(lost, shop), 0);
+    declare(lost, WIKI, "wiki", "private");
+    assert_int_equal(delete_site(lost, BLOG, HM_SITE_DELETE), 0);
+    assert_int_equal(write_record(lost, HM_SCOPE_SPLITS, "shop", "v1=100\n"), HM_OK);
+    hm_rule_copy_update(&history->copy, view_of(lost), true);
+}
+
+static void write_marker(struct world *world, const struct hm_restore_marker *marker)
+{
+    HM_LOCAL(hm_buf, request);
+    struct hm_message message;
+    hm_restore_marker_write_request(marker, &request);
+    assert_int_equal(hm_message_decode_first(hm_buf_view(&request), &world->arena, &message),
+                     HM_OK);
+    assert_int_equal(apply(world, &message), HM_OK);
+}
+
+static struct hm_restore_marker restore(struct world *world)
+{
+    const struct hm_view *view = view_of(world);
+    const struct hm_restore_marker marker = {(view->epoch + HM_EPOCH_RECOVERY) << 32 | 7,
+                                             view->state_epoch, view->state_position};
+    const struct hm_message request =
+        HM_MSG(request_recover, .history = {{8}}, .survivor = member_of(world, 9, "c9", "control"),
+               .key = key_of(world, 9));
+    assert_int_equal(apply(world, &request), HM_OK);
+    write_marker(world, &marker);
+    return marker;
+}
+
+static void assert_names(const struct hm_kept_rules *kept, const char *expected)
+{
+    HM_LOCAL(hm_buf, names);
+    HM_EACH(kept->records.items, kept->records.count, rule) {
+        hm_buf_printf(&names, "%s%.*s", names.size ? " " : "", HM_TEXT((*rule)->key));
+    }
+    assert_string_equal(hm_buf_text(&names), expected);
+}
+
+static void assert_kept(struct history *history, const char *expected)
+{
+    hm_rule_copy_update(&history->copy, view_of(&history->restored), true);
+    assert_names(&history->copy.kept, expected);
+}
+
+#define ALL_NAMES BLOG " " SHOP " " WIKI " " WWW " shop"
+
+TEST(nginx_routes_by_its_later_rules)
+{
+    HM_LOCAL(history, history);
+    HM_LOCAL(hm_site_preview, overlay);
+    HM_LOCAL(hm_buf, kept);
+    HM_LOCAL(hm_buf, lost);
+    begin_history(&history);
+    restore(&history.restored);
+    assert_kept(&history, ALL_NAMES);
+    const struct hm_records *records =
+        hm_kept_rules_apply(&history.copy.kept, &view_of(&history.restored)->records, &overlay);
+    hm_kept_rules_encode(records, &kept);
+    hm_kept_rules_encode(&view_of(&history.lost)->records, &lost);
+    assert_true(hm_bytes_equal(hm_buf_view(&kept), hm_buf_view(&lost)));
+    const struct hm_name wiki = hm_name_of("wiki"), blog = hm_name_of("blog");
+    assert_true(hm_service_is_declared(records, &wiki));
+    assert_false(hm_service_is_declared(records, &blog));
+    assert_true(hm_site_is_declared_for(records, hm_bytes_of_text(WIKI), &wiki));
+    assert_null(hm_records_of(records, HM_SCOPE_VHOSTS, hm_bytes_of_text(BLOG)));
+}
+
+TEST(a_name_follows_the_cluster_after_its_decision_or_change)
+{
+    HM_LOCAL(history, history);
+    struct world *world = &history.restored;
+    begin_history(&history);
+    assert_int_equal(write_record(world, HM_SCOPE_RESTORE, "site " WIKI, ""), HM_OK);
+    restore(world);
+    assert_kept(&history, ALL_NAMES); /* the decision belongs to an earlier restore */
+    assert_int_equal(write_record(world, HM_SCOPE_RESTORE, "site " SHOP, ""), HM_OK);
+    assert_kept(&history, BLOG " " WIKI " shop");
+    declare(world, BLOG, "blog", "private");
+    declare(world, PREVIEW, "shop", "private");
+    assert_kept(&history, WIKI " shop");
+    assert_int_equal(write_record(world, HM_SCOPE_RESTORE, "split shop", ""), HM_OK);
+    assert_int_equal(write_record(world, HM_SCOPE_RESTORE, "site " WIKI, ""), HM_OK);
+    assert_kept(&history, "");
+}
+
+TEST(a_copy_from_before_the_backup_is_replaced)
+{
+    HM_LOCAL(history, history);
+    begin_backup(&history.lost);
+    begin_backup(&history.restored);
+    hm_rule_copy_update(&history.copy, view_of(&history.lost), true);
+    declare(&history.restored, SHOP, "shop", "private");
+    restore(&history.restored);
+    assert_kept(&history, "");
+}
+
+TEST(a_corrupt_copy_or_a_copy_of_another_cluster_is_replaced)
+{
+    for (int is_corrupt = 0; is_corrupt < 2; is_corrupt++) {
+        HM_LOCAL(history, history);
+        begin_history(&history);
+        restore(&history.restored);
+        struct hm_view view = *view_of(&history.restored);
+        if (is_corrupt) {
+            history.copy.saved.data[history.copy.saved.size - 8] ^= 1;
+        } else {
+            view.cluster++;
+        }
+        hm_rule_copy_update(&history.copy, &view, true);
+        assert_names(&history.copy.kept, "");
+    }
+}
+
+TEST(a_second_restore_decides_nothing)
+{
+    for (int misses_first = 0; misses_first < 2; misses_first++) {
+        HM_LOCAL(history, history);
+        begin_history(&history);
+        restore(&history.restored);
+        if (!misses_first) {
+            assert_kept(&history, ALL_NAMES);
+        }
+        restore(&history.restored);
+        assert_kept(&history, ALL_NAMES);
+    }
+}
+
+TEST(unverified_records_do_not_replace_the_copy)
+{
+    HM_LOCAL(history, history);
+    begin_history(&history);
+    hm_rule_copy_update(&history.copy, view_of(&history.restored), false);
+    restore(&history.restored);
+    assert_kept(&history, ALL_NAMES);
+}
+
+TEST(a_provisional_marker_is_not_final)
+{
+    HM_LOCAL(history, history);
+    begin_backup(&history.lost);
+    begin_backup(&history.restored);
+    hm_rule_copy_update(&history.copy, view_of(&history.lost), true);
+    declare(&history.restored, SHOP, "shop", "private");
+    const struct hm_restore_marker exact = restore(&history.restored);
+    write_marker(&history.restored,
+                 &(struct hm_restore_marker){exact.generation, .is_provisional = true});
+    assert_kept(&history, SHOP);
+    write_marker(&history.restored, &exact);
+    assert_kept(&history, "");
+}
+
+/* ---- reports and the cleanup ---- */
+
+static void write_report(struct history *history)
+{
+    HM_LOCAL(hm_buf, value);
+    hm_kept_report_write(&history->copy.kept, &view_of(&history->restored)->records, &value);
+    struct hm_change change = {hm_name_of(HM_SCOPE_KEPT_RULES), hm_bytes_of_text("w1"), true,
+                               hm_buf_view(&value)};
+    assert_int_equal(
+        apply(&history->restored, &HM_MSG(request_write, .changes = &change, .changes_count = 1)),
+        HM_OK);
+}
+
+/* Returns true if a marker remains. */
+static bool clean_up(struct world *world, uint64_t now_ms)
+{
+    HM_LOCAL(hm_kept_report, merged);
+    const struct hm_records *records = &view_of(world)->records;
+    hm_kept_reports_merge(&merged, records, nullptr);
+    const struct hm_message request = {
+        .kind = HM_MSG_request_write,
+        .request_write = hm_restore_plan_cleanup(records, merged.rules.records.count > 0, now_ms,
+                                                 &world->arena)};
+    assert_int_equal(apply(world, &request), HM_OK);
+    return hm_restore_marker_newest(records).generation != 0;
+}
+
+TEST(the_records_end_a_day_after_the_last_differing_name)
+{
+    static const char *const decisions[] = {"site " SHOP, "site " BLOG, "site " WIKI, "split shop"};
+    HM_LOCAL(history, history);
+    struct world *world = &history.restored;
+    begin_history(&history);
+    restore(world);
+    assert_true(clean_up(world, 1));
+    assert_kept(&history, ALL_NAMES);
+    write_report(&history);
+    assert_true(clean_up(world, 2 * HM_RESTORE_RETENTION_MS));
+    /* The node is gone, and does not update its report. */
+    HM_EACH(decisions, HM_COUNT(decisions), key) {
+        assert_true(hm_restore_needs_decision(&view_of(world)->records, hm_bytes_of_text(*key)));
+        assert_int_equal(write_record(world, HM_SCOPE_RESTORE, *key, ""), HM_OK);
+    }
+    assert_true(clean_up(world, 3 * HM_RESTORE_RETENTION_MS));
+    assert_true(clean_up(world, 4 * HM_RESTORE_RETENTION_MS - 1));
+    assert_false(clean_up(world, 4 * HM_RESTORE_RETENTION_MS));
+    assert_null(record_of(world, HM_SCOPE_RESTORE, "split shop"));
+    assert_null(record_of(world, HM_SCOPE_KEPT_RULES, "w1"));
+    assert_kept(&history, "");
+}
+
+/* The backup has the marker of an earlier restore, which the lost cluster had deleted. */
+TEST(an_earlier_marker_in_the_backup_decides_nothing)
+{
+    HM_LOCAL(history, history);
+    struct world *worlds[] = {&history.lost, &history.restored};
+    HM_EACH(worlds, HM_COUNT(worlds), world) {
+        begin_backup(*world);
+        restore(*world);
+        declare(*world, WIKI, "wiki", "any");
+    }
+    assert_true(clean_up(&history.lost, 1));
+    assert_false(clean_up(&history.lost, 1 + HM_RESTORE_RETENTION_MS));
+    declare(&history.lost, WIKI, "wiki", "private");
+    hm_rule_copy_update(&history.copy, view_of(&history.lost), true);
+    restore(&history.restored);
+    assert_kept(&history, WIKI);
+}
+
+TEST(a_large_report_has_a_part_of_the_names)
+{
+    HM_LOCAL(history, history);
+    HM_LOCAL(hm_kept_report, merged);
+    begin_history(&history);
+    restore(&history.restored);
+    assert_kept(&history, ALL_NAMES);
+    for (size_t i = 0; i < HM_KEPT_REPORT_NAMES_MAX; i++) {
+        HM_LOCAL(hm_buf, service);
+        hm_buf_printf(&service, "web%04zu", i);
+        hm_records_load(&history.copy.kept.records,
+                        &(struct hm_record){hm_name_of(HM_SCOPE_SPLITS), hm_buf_view(&service),
+                                            hm_bytes_of_text("v1=100\n")});
+    }
+    write_report(&history);
+    hm_kept_reports_merge(&merged, &view_of(&history.restored)->records, nullptr);
+    assert_int_equal(merged.rules.records.count, HM_KEPT_REPORT_NAMES_MAX);
+    assert_true(merged.is_partial);
+}
+
+TEST(a_malformed_list_yields_only_its_valid_names)
+{
+    HM_LOCAL(hm_kept_rules, kept);
+    static const uint8_t list[] = "\0\3a;b\0"
+                                  "\1\3WEB\0"
+                                  "\1\3web\0"
+                                  "\2\1x\0";
+    hm_kept_rules_decode(&kept, (struct hm_bytes){list, sizeof list - 1});
+    assert_names(&kept, "web");
+}
