@@ -10,6 +10,7 @@ module = {
     'health_checks/check_command.c',
     'health_checks/check_grpc.c',
     'health_checks/check_http.c',
+    'health_checks/check_plan.c',
     'health_checks/check_probe.c',
     'health_checks/check_state_cache.c',
     'health_checks/check_tls.c',

@@ -1,36 +1,9 @@
-/* Health checks of services: their settings, when to run them, and what their results mean. */
+/* Health checks of services: when to run them, and what their results mean. */
 #pragma once
 
-#include "core/conf/tree.h"
-#include "core/wire/message.h"
+#include "modules/roles/host/health_checks/check_plan.h"
 
 #include <hivemind/module.h>
-
-/* The every_ms of a TTL check that never expires, and is updated only when its state changes. */
-#define HM_CHECK_REPORTED_ONCE UINT32_MAX
-
-/* How a service is checked. every_ms is 0 for a service without a check. */
-struct hm_check_plan {
-    bool reported;              /* a TTL check: the application reports at least every every_ms */
-    bool on_loopback;           /* the application listens on the loopback address */
-    uint16_t port;              /* port to check; 0: the service's port */
-    const char *id;             /* name of the check, if there are several; may be NULL */
-    uint32_t gone_ms;           /* deregister the service after failing this long; 0: never */
-    struct hm_check_plan *next; /* the service's next check, or NULL; all must pass */
-    bool listens;               /* look up the port in the kernel's socket tables */
-    bool udp_only;              /* with `listens`: ignore TCP sockets */
-    const char *command;        /* command for /bin/sh; NULL: a connection to the service */
-    const char *path;           /* path of an HTTP request; NULL: not an HTTP check */
-    /* Name of the service in a gRPC health request; empty: the server; NULL: not a gRPC check. */
-    const char *grpc_service;
-    bool tls;         /* HTTPS instead of HTTP */
-    const char *host; /* Host or :authority of the request; NULL: the address */
-    uint32_t status;  /* expected HTTP status; 0: any of 2xx and 3xx */
-    uint32_t every_ms;
-    uint32_t timeout_ms;
-    uint32_t fall; /* consecutive failures after which a healthy service counts as failing */
-    uint32_t rise; /* consecutive passes after which a failing service counts as healthy */
-};
 
 struct hm_check;
 
@@ -49,18 +22,6 @@ struct hm_checks {
     hm_ms rescan_at;  /* earliest time to scan again for ports that are already closed */
     bool awaits_scan; /* hm_check_assume_health was called, so the next tick waits for its scan */
 };
-
-/* The setting `check` of a service. */
-extern const struct hm_conf_schema hm_check_schema;
-/* Reads a plan from a service's configuration section. The plan borrows the section's strings. */
-void hm_check_plan_read(const struct hm_conf_node *service, struct hm_check_plan *out,
-                        struct hm_conf_errors *errors);
-/* Builds the plan of an announced service from its tags (core/service/check_tag.h). `host` is the
- * HTTP Host header, or NULL. Free the plan with hm_check_plan_fini. */
-struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, const char *host);
-/* Returns a deep copy of a plan. Free it with hm_check_plan_fini. */
-struct hm_check_plan hm_check_plan_copy(const struct hm_check_plan *plan);
-void hm_check_plan_fini(struct hm_check_plan *plan);
 
 void hm_checks_init(struct hm_checks *checks, struct hm_module_ctx *ctx);
 /* Waits for a running port scan, and frees the scanner. */
