@@ -1,6 +1,7 @@
 /* Runs the modules of a node, and implements functions of hivemind/module.h. */
 #include "core/node/modules.h"
 
+#include "core/base/log_fields.h"
 #include "core/base/words.h"
 #include "core/conf/error_list.h"
 #include "core/node/catalog/catalog.h"
@@ -326,12 +327,12 @@ bool hm_module_log_is_enabled(const struct hm_module_ctx *ctx, enum hm_log_level
 void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const char *event,
                    const char *format, ...)
 {
-    char rest[800];
     if (!hm_module_log_is_enabled(ctx, level)) {
         return;
     }
-    HM_FORMAT(rest, format);
-    hm_io_queue_log(ctx->node, level, event, "module=%s %s", ctx->module->name, rest);
+    HM_LOCAL(hm_buf, rest);
+    HM_LOG_FIELDS(&rest, format);
+    hm_io_queue_log(ctx->node, level, event, "module=%s %s", ctx->module->name, hm_buf_text(&rest));
 }
 
 static bool is_important_field(struct hm_bytes key)

@@ -1,5 +1,6 @@
 #include "core/io/daemon/address_monitor.h"
 
+#include "core/base/log_fields.h"
 #include "core/io/control_socket/control_socket.h"
 #include "core/io/daemon/address_selection.h"
 #include "core/io/daemon/join_routes.h"
@@ -60,10 +61,10 @@ struct hm_address_monitor {
 __attribute__((format(printf, 3, 4))) static void
 log_line(struct hm_address_monitor *monitor, enum hm_log_level level, const char *format, ...)
 {
-    char line[512];
-    HM_FORMAT(line, format);
+    HM_LOCAL(hm_buf, line);
+    HM_LOG_FIELDS(&line, format);
     if (level <= monitor->log_level) {
-        monitor->config.events.log(monitor->config.events.context, level, hm_bytes_of_text(line));
+        monitor->config.events.log(monitor->config.events.context, level, hm_buf_view(&line));
     }
 }
 

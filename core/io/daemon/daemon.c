@@ -1,5 +1,6 @@
 #include "core/io/daemon/daemon.h"
 
+#include "core/base/log_fields.h"
 #include "core/crypto/token_text.h"
 #include "core/io/control_socket/control_socket.h"
 #include "core/io/disk/disk.h"
@@ -178,9 +179,9 @@ static void drain_actions(struct hm_daemon *daemon)
 __attribute__((format(printf, 3, 4))) static void
 log_line(struct hm_daemon *daemon, enum hm_log_level level, const char *format, ...)
 {
-    char line[512];
-    HM_FORMAT(line, format);
-    daemon->events.log(daemon->events.context, level, hm_bytes_of_text(line));
+    HM_LOCAL(hm_buf, line);
+    HM_LOG_FIELDS(&line, format);
+    daemon->events.log(daemon->events.context, level, hm_buf_view(&line));
 }
 
 /* ---- events: input of the node ---- */

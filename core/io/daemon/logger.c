@@ -1,5 +1,6 @@
 #include "core/io/daemon/logger.h"
 
+#include "core/base/log_fields.h"
 #include "core/base/utf8.h"
 #include "core/io/os/journald.h"
 
@@ -128,16 +129,20 @@ void hm_log_line(struct hm_log *log, enum hm_log_level level, struct hm_bytes re
     put_last(log, now, 0);
 }
 
+[[gnu::format(printf, 2, 3)]] static void put_fields(struct hm_buf *out, const char *format, ...)
+{
+    HM_LOG_FIELDS(out, format);
+}
+
 void hm_log_event(struct hm_log *log, enum hm_log_level level, const char *msg, const char *format,
                   ...)
 {
-    char pairs[2048];
-    HM_FORMAT(pairs, format);
+    HM_LOCAL(hm_buf, pairs);
+    HM_LOG_FIELDS(&pairs, format);
     HM_LOCAL(hm_buf, rest);
-    hm_buf_append_text(&rest, "msg=");
-    hm_log_value(&rest, hm_bytes_of_text(msg));
-    if (pairs[0] != 0) {
-        hm_buf_printf(&rest, " %s", pairs);
+    put_fields(&rest, "msg=%s", msg);
+    if (pairs.size > 0) {
+        hm_buf_printf(&rest, " %s", hm_buf_text(&pairs));
     }
     hm_log_line(log, level, hm_buf_view(&rest));
 }
@@ -153,25 +158,4 @@ void hm_log_fini(struct hm_log *log)
 {
     hm_log_flush(log);
     hm_buf_fini(&log->last);
-}
-
-void hm_log_value(struct hm_buf *out, struct hm_bytes value)
-{
-    bool plain = value.size > 0 && hm_utf8_is_plain(value);
-    for (size_t i = 0; i < value.size; i++) {
-        uint8_t c = value.data[i];
-        plain &= c > ' ' && c != '"' && c != '=' && c != '\\';
-    }
-    if (plain) {
-        hm_buf_append(out, value.data, value.size);
-        return;
-    }
-    hm_put_u8(out, '"');
-    while (value.size > 0) {
-        if (value.data[0] == '"' || value.data[0] == '\\') {
-            hm_put_u8(out, '\\');
-        }
-        put_character(out, &value);
-    }
-    hm_put_u8(out, '"');
 }

@@ -30,6 +30,3 @@ void hm_log_event(struct hm_log *log, enum hm_log_level level, const char *msg, 
 /* Writes the pending count of a repeated line. Call this periodically and before exiting. */
 void hm_log_flush(struct hm_log *log);
 void hm_log_fini(struct hm_log *log);
-
-/* Appends a value, in quotes and escaped where logfmt needs it. */
-void hm_log_value(struct hm_buf *out, struct hm_bytes value);

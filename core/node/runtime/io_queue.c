@@ -2,6 +2,7 @@
  * adapter to perform. */
 #include "core/node/runtime/io_queue.h"
 
+#include "core/base/log_fields.h"
 #include "core/node/runtime/envelope.h"
 #include "core/node/runtime/node_struct.h"
 #include "core/node/runtime/peers.h"
@@ -63,34 +64,29 @@ static uint32_t count_of_peer(struct hm_node *node, const char *event, const cha
 void hm_io_queue_log(struct hm_node *node, enum hm_log_level level, const char *event,
                      const char *format, ...)
 {
-    char line[1024];
     if (level > node->log_level) {
         return;
     }
-    int used = snprintf(line, sizeof line, "msg=\"%s\" ", event);
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(line + used, sizeof line - (size_t)used, format, arguments);
-    va_end(arguments);
-    uint32_t count = count_of_peer(node, event, line);
+    HM_LOCAL(hm_buf, line);
+    hm_buf_printf(&line, "msg=\"%s\" ", event);
+    HM_LOG_FIELDS(&line, format);
+    uint32_t count = count_of_peer(node, event, hm_buf_text(&line));
     if (count > PEER_LINES) {
         return;
     }
     if (count == PEER_LINES) {
-        size_t size = hm_min(strlen(line), sizeof line - 60);
-        snprintf(line + size, sizeof line - size,
-                 " next=\"suppressing similar messages for a few seconds\"");
+        hm_buf_append_text(&line, " next=\"suppressing similar messages for a few seconds\"");
     }
     /* Reasons and names come from other nodes. Replace control characters to prevent log
      * injection. */
-    for (char *character = line; *character; character++) {
+    for (char *character = hm_buf_text(&line); *character; character++) {
         if (iscntrl((unsigned char)*character)) {
             *character = ' ';
         }
     }
     hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_LOG,
                                                  .level = level,
-                                                 .bytes = hm_bytes_of_text(line)});
+                                                 .bytes = hm_buf_view(&line)});
 }
 
 /* Returns true if the receiver accepts this message only on a signed stream, or if the message

@@ -21,9 +21,12 @@ static enum hm_status log_request(struct hm_module_ctx *ctx, const struct hm_req
         hm_id_format(&id, from);
     }
     const struct hm_name *subject = hm_request_subject(request);
-    bool has_subject = subject && hm_name_is_label(subject);
-    hm_module_log(ctx, level, "request", "kind=%s from=%s%s%s", hm_request_name(request), from,
-                  has_subject ? " subject=" : "", has_subject ? subject->text : "");
+    if (subject && hm_name_is_label(subject)) {
+        hm_module_log(ctx, level, "request", "kind=%s from=%s subject=%s", hm_request_name(request),
+                      from, subject->text);
+    } else {
+        hm_module_log(ctx, level, "request", "kind=%s from=%s", hm_request_name(request), from);
+    }
     return HM_OK;
 }
 

@@ -138,12 +138,16 @@ static void log_enrolled(struct hm_node *node, const struct hm_call *call,
         } else if (submitted->status == HM_NOT_FOUND || !should_log_rejection(node, token)) {
             level = HM_LOG_DEBUG;
         }
-        hm_io_queue_log(node, level,
-                        is_enrolled ? "cluster key given to a machine with a join token"
-                                    : "machine with a join token refused",
-                        "token=%08x name=%s addr=%s%s%.*s%s", token, requested->name.text,
-                        HM_IP_TEXT(&requested->addr), is_enrolled ? "" : " reason=\"",
-                        HM_TEXT(submitted->reason), is_enrolled ? "" : "\"");
+        if (is_enrolled) {
+            hm_io_queue_log(node, level, "cluster key given to a machine with a join token",
+                            "token=%08x name=%s addr=%s", token, requested->name.text,
+                            HM_IP_TEXT(&requested->addr));
+        } else {
+            hm_io_queue_log(node, level, "machine with a join token refused",
+                            "token=%08x name=%s addr=%s reason=\"%.*s\"", token,
+                            requested->name.text, HM_IP_TEXT(&requested->addr),
+                            HM_TEXT(submitted->reason));
+        }
     }
 }
 

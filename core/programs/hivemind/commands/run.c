@@ -178,9 +178,7 @@ static void log_lines(struct run *run, const char *msg, const struct hm_buf *lin
     struct hm_bytes rest = hm_buf_view(lines);
     struct hm_bytes line;
     while (hm_text_line(&rest, &line)) {
-        HM_LOCAL(hm_buf, value);
-        hm_log_value(&value, line);
-        hm_log_event(&run->log, HM_LOG_ERROR, msg, "text=%s", hm_buf_text(&value));
+        hm_log_event(&run->log, HM_LOG_ERROR, msg, "text=%.*s", HM_TEXT(line));
     }
 }
 

@@ -349,11 +349,11 @@ bool hm_check_is_gone(const struct hm_check *check, hm_ms now)
                      hm_check_is_gone(check->next_of_service, now));
 }
 
-static void log_check(const struct hm_check *check, enum hm_log_level level, const char *event,
-                      const char *why)
+static void log_failure(const struct hm_check *check, enum hm_log_level level, const char *event,
+                        const char *why)
 {
-    hm_module_log(check->checks->ctx, level, event, "service=%s addr=%s%s%s%s", check->name.text,
-                  HM_ADDR_TEXT(&check->addr), *why ? " reason=\"" : "", why, *why ? "\"" : "");
+    hm_module_log(check->checks->ctx, level, event, "service=%s addr=%s reason=\"%s\"",
+                  check->name.text, HM_ADDR_TEXT(&check->addr), why);
 }
 
 static void set_health(struct hm_check *check, enum hm_health health)
@@ -382,15 +382,16 @@ static void handle_result(struct hm_check *check, bool passed, const char *why)
         bool has_changed = !check->plan.listens || check->health == HM_HEALTH_FAILING;
         set_health(check, HM_HEALTH_PASSING);
         if (has_changed) {
-            log_check(check, HM_LOG_INFO, "check passed", "");
+            hm_module_log(check->checks->ctx, HM_LOG_INFO, "check passed", "service=%s addr=%s",
+                          check->name.text, HM_ADDR_TEXT(&check->addr));
         }
     } else if (!passed && check->health == HM_HEALTH_PASSING && check->fails >= check->plan.fall) {
         set_health(check, HM_HEALTH_FAILING);
-        log_check(check, HM_LOG_WARN, "check failed", why);
+        log_failure(check, HM_LOG_WARN, "check failed", why);
     } else if (check->health == HM_HEALTH_UNKNOWN && check->fails == check->plan.fall) {
         /* A starting container initially reports a failure, so that is only informational. */
-        log_check(check, check->plan.reported ? HM_LOG_INFO : HM_LOG_WARN, "check has never passed",
-                  why);
+        log_failure(check, check->plan.reported ? HM_LOG_INFO : HM_LOG_WARN,
+                    "check has never passed", why);
     }
     if (passed && check->awaits_pass && check->health == HM_HEALTH_PASSING) {
         check->awaits_pass = false;

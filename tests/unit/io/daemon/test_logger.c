@@ -166,26 +166,3 @@ TEST(test_the_journal_gets_priorities)
     assert_non_null(strstr(text, "msg=one\n<4>ts="));
     assert_non_null(strstr(text, "msg=two\n<3>a\n<3>b\n"));
 }
-
-TEST(test_values_are_quoted_and_escaped)
-{
-    const char *const rows[][2] = {
-        {"plain", "plain"},
-        {"", "\"\""},
-        {"a b", "\"a b\""},
-        {"a=b", "\"a=b\""},
-        {"a\\b", "\"a\\\\b\""},
-        {"tab\t", "\"tab\\x09\""},
-        {"\xc3\xa4", "\xc3\xa4"},
-        {"\xc2\x9b"
-         "2J",
-         "\"\\xc2\\x9b2J\""},
-        {"\xff", "\"\\xff\""},
-    };
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct hm_buf out = {0};
-        hm_log_value(&out, hm_bytes_of_text(rows[i][0]));
-        assert_true(hm_bytes_equal(hm_buf_view(&out), hm_bytes_of_text(rows[i][1])));
-        hm_buf_fini(&out);
-    }
-}
