@@ -9,7 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LIBRARY "libssl.so.3"
+#define LIBRARY_3 "libssl.so.3"
+#define LIBRARY_4 "libssl.so.4"
 
 /* The OpenSSL functions that are loaded. */
 #define FUNCTIONS(F)           \
@@ -46,8 +47,9 @@ struct hm_tls *hm_tls_open(int fd, const char *host, bool offers_http2, const ch
     struct hm_tls *tls = hm_alloc(1, sizeof *tls);
     const struct library *library = &tls->library;
     static const char *const names[] = {FUNCTIONS(HM_LIBRARY_NAME)};
-    if (!hm_load_library(LIBRARY, names, HM_COUNT(names), &tls->library)) {
-        *why = "HTTPS checks require OpenSSL 3 (" LIBRARY
+    if (!hm_load_library(LIBRARY_3, names, HM_COUNT(names), &tls->library) &&
+        !hm_load_library(LIBRARY_4, names, HM_COUNT(names), &tls->library)) {
+        *why = "HTTPS checks require OpenSSL 3 or 4 (" LIBRARY_3 " or " LIBRARY_4
                "): install it (Debian: libssl3); the static binary from the tarball cannot load "
                "OpenSSL";
         hm_free(tls);
