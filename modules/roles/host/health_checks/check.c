@@ -12,6 +12,9 @@
  * usually takes less than 1 ms. */
 #define KILL_WAIT_MS 20
 
+/* Checks start in groups at this distance; see next_start. */
+static constexpr uint64_t GROUP_MS = 100;
+
 /* The range of the interval at which a running port scan is polled. */
 #define SCAN_POLL_MS_MIN 2u
 #define SCAN_POLL_MS_MAX 50u
@@ -37,6 +40,7 @@ struct hm_check {
     struct hm_name name;
     struct hm_addr addr;
     uint32_t number; /* sequence number of this check */
+    bool is_grouped; /* this is the first active check of its address; see next_start */
     enum hm_health health;
     enum hm_health reported; /* last reported health; HM_HEALTH_UNKNOWN: none yet */
     bool listening;          /* result of the last port scan, for a plan with `listens` */
@@ -88,6 +92,23 @@ static hm_ms ttl_expiry(const struct hm_check *check)
     return every == HM_CHECK_REPORTED_ONCE ? HM_NEVER : hm_module_now(check->checks->ctx) + every;
 }
 
+/* Returns true if the check makes the application work, unlike a TTL check or a port lookup. */
+static bool is_active(const struct hm_check *check)
+{
+    return !check->plan.reported && !check->plan.listens;
+}
+
+/* Returns the most recent active check of the address in the list, or nullptr. */
+static struct hm_check *find_active_check(const struct hm_checks *checks,
+                                          const struct hm_addr *addr)
+{
+    struct hm_check *check = checks->first;
+    while (check && !(is_active(check) && hm_addr_equal(&check->addr, addr))) {
+        check = check->next;
+    }
+    return check;
+}
+
 struct hm_check *hm_check_new(struct hm_checks *checks, const struct hm_check_plan *plan,
                               const struct hm_name *name, const struct hm_addr *addr,
                               enum hm_health health)
@@ -112,6 +133,7 @@ struct hm_check *hm_check_new(struct hm_checks *checks, const struct hm_check_pl
         hm_module_log(checks->ctx, HM_LOG_WARN, "harmful health check", "service=%s reason=\"%s\"",
                       name->text, warning);
     }
+    check->is_grouped = is_active(check) && !find_active_check(checks, &check->addr);
     checks->first = check;
     check->next_of_service =
         plan->next ? hm_check_new(checks, plan->next, name, addr, health) : NULL;
@@ -170,6 +192,11 @@ void hm_check_free(struct hm_check *check)
         at = &(*at)->next;
     }
     *at = check->next;
+    struct hm_check *successor =
+        check->is_grouped ? find_active_check(check->checks, &check->addr) : nullptr;
+    if (successor) {
+        successor->is_grouped = true;
+    }
     hm_check_plan_fini(&check->plan);
     hm_free(check);
 }
@@ -442,14 +469,18 @@ static void end_check(void *user, bool passed, const char *why)
     hm_module_wake(check->checks->ctx, 0);
 }
 
-/* Returns the next start time, at most one interval after `now`. Each check has a different
- * phase, spread evenly by the golden ratio, so that checks do not all start together. */
+/* Returns the next start time, at most one interval after `now`. The golden ratio spreads the
+ * phases evenly, so that commands do not all fork together. Checks still start in groups, because
+ * each wake-up visits all checks. A group has one check of an address, because several could
+ * overflow the application's queue of new connections. */
 static hm_ms next_start(const struct hm_check *check, hm_ms now)
 {
     uint64_t every = check->plan.every_ms;
     uint64_t moment = (uint32_t)(check->number * 2654435769u) * every >> 32;
     if (check->plan.listens) {
         moment = 0; /* one scan serves all port checks */
+    } else if (check->is_grouped) {
+        moment -= moment % GROUP_MS;
     }
     return now + every - (now + every - moment) % every;
 }

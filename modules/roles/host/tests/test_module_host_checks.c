@@ -290,6 +290,51 @@ TEST(checks_are_staggered)
     fixture_fini(&ctx);
 }
 
+/* Completes all running connections. Returns their number. */
+static size_t finish_connections(struct hm_module_ctx *ctx)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < FIXTURE_WATCHES_MAX; i++) {
+        count += ctx->watches[i].fd >= 0;
+    }
+    for (size_t i = 0; i < count; i++) {
+        fixture_poll(ctx, -1);
+    }
+    return count;
+}
+
+/* Returns at how many different times 12 TCP checks start within one interval of 300 ms. */
+static size_t count_start_times(bool has_one_port)
+{
+    struct hm_module_ctx ctx;
+    HM_LOCAL(hm_buf, yaml);
+    hm_buf_append_text(&yaml, NEEDED "services:\n");
+    for (int i = 0; i < 12; i++) {
+        hm_buf_printf(&yaml, "- {name: s%d, port: %d, check: {tcp: yes, interval: 300ms}}\n", i,
+                      has_one_port ? 1 : 1 + i);
+    }
+    start(&ctx, hm_buf_text(&yaml));
+    assert_int_equal(finish_connections(&ctx), 12);
+    size_t times = 0;
+    size_t runs = 0;
+    for (hm_ms end = ctx.now + 300; ctx.now < end;) {
+        fixture_advance(&ctx, ctx.now + 1);
+        size_t started = finish_connections(&ctx);
+        times += started > 0;
+        runs += started;
+    }
+    assert_int_equal(runs, 12);
+    fixture_fini(&ctx);
+    return times;
+}
+
+/* Simultaneous checks of one application would overflow its queue of new connections. */
+TEST(checks_start_in_groups_unless_they_share_an_address)
+{
+    assert_int_equal(count_start_times(false), 3);
+    assert_int_equal(count_start_times(true), 12);
+}
+
 /* The application was stopped while it was drained. It receives traffic, and the undrain command
  * returns, only after a new check has passed. */
 TEST(an_undrain_waits_for_a_passing_check)
