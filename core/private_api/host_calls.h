@@ -2,6 +2,8 @@
  * are not part of the plugin API. At most one module of a node may use them. */
 #pragma once
 
+#include "core/private_api/boot_calls.h"
+
 #include <hivemind/module.h>
 
 /* Publishes this node's host config, an encoded host_config message: pushes it to the consumers
@@ -41,8 +43,3 @@ void hm_module_reply_message(struct hm_module_ctx *ctx, uint64_t token, struct h
 typedef void hm_rejection_handler(struct hm_module_ctx *ctx, struct hm_bytes refusals);
 /* Sets the handler for rejected virtual hosts. Call it from the `init` hook. */
 void hm_module_watch_rejections(struct hm_module_ctx *ctx, hm_rejection_handler *handler);
-
-/* Return the boot number, which increases with every start of the node, and the previous boot
- * number (from any release; 0 on the first start). */
-uint64_t hm_module_boot(const struct hm_module_ctx *ctx);
-uint64_t hm_module_previous_boot(const struct hm_module_ctx *ctx);

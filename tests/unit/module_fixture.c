@@ -163,6 +163,7 @@ static struct hm_buf *file_of(struct hm_module_ctx *ctx, const char *file)
     return strcmp(file, "passed") == 0      ? &ctx->passed
            : strcmp(file, "temporary") == 0 ? &ctx->temporary
            : strcmp(file, "drained") == 0   ? &ctx->drained
+           : strcmp(file, "boot") == 0      ? &ctx->boot_file
            : strcmp(file, "ports") == 0     ? &ctx->ports
                                             : &ctx->saved_file;
 }
@@ -364,6 +365,7 @@ void fixture_fini(struct hm_module_ctx *ctx)
     hm_buf_fini(&ctx->passed);
     hm_buf_fini(&ctx->temporary);
     hm_buf_fini(&ctx->ports);
+    hm_buf_fini(&ctx->boot_file);
     hm_buf_fini(&ctx->drained);
     hm_buf_fini(&ctx->named_drains);
     hm_conf_free(ctx->conf);

@@ -43,6 +43,7 @@ struct hm_module_ctx {
     struct hm_buf passed;    /* content of the file with this name */
     struct hm_buf temporary; /* content of the file with this name */
     struct hm_buf ports;     /* content of the file with this name */
+    struct hm_buf boot_file; /* content of the file "boot" */
     uint64_t boot;
     uint64_t boot_before;
     struct hm_buf drained;      /* content of the file with this name */

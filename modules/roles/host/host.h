@@ -26,6 +26,7 @@ struct hm_host {
     size_t health_wait_count;
     struct hm_buf saved_check_states; /* the last stored node_passed message */
     uint64_t machine_start;           /* changes with every boot of the machine */
+    bool has_booted;                  /* `saved_check_states` is from an earlier boot */
     struct hm_buf temporary;          /* the last stored node_temporary message */
     struct hm_buf announced;          /* the last stored node_announcements message */
     struct hm_buf refusals;           /* the last encoded `refusals` message; empty: none */

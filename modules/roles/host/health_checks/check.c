@@ -15,6 +15,9 @@
 /* Checks start in groups at this distance; see next_start. */
 static constexpr uint64_t GROUP_MS = 100;
 
+/* The shortest pause between the checks of an application that may be starting. */
+static constexpr hm_ms STARTING_PAUSE_MS_MIN = 500;
+
 /* The range of the interval at which a running port scan is polled. */
 #define SCAN_POLL_MS_MIN 2u
 #define SCAN_POLL_MS_MAX 50u
@@ -45,6 +48,7 @@ struct hm_check {
     enum hm_health reported; /* last reported health; HM_HEALTH_UNKNOWN: none yet */
     bool listening;          /* result of the last port scan, for a plan with `listens` */
     bool awaits_pass;        /* hm_check_wait was called, and the check has not passed since */
+    bool is_starting;        /* see hm_check_assume_starting */
     bool is_timed_out;       /* see hm_check_is_timed_out */
     bool has_error;          /* the last run that did not time out has failed */
     char why[320];           /* id and reason of the last failure; empty: none */
@@ -239,6 +243,7 @@ void hm_check_inherit(struct hm_check *check, const struct hm_check *before)
                 check->health = old->health;
                 check->reported = old->reported;
                 check->is_timed_out = old->is_timed_out;
+                check->is_starting = old->is_starting;
                 check->has_error = old->has_error;
                 check->last_pass_at = old->last_pass_at;
                 memcpy(check->why, old->why, sizeof check->why);
@@ -294,6 +299,25 @@ void hm_check_assume_health(struct hm_check *check, enum hm_health health)
             }
         }
     }
+}
+
+/* Returns the pause before the next attempt to reach an application that may be starting: a quarter
+ * of the time since the check was created. */
+static hm_ms starting_pause(const struct hm_check *check, hm_ms now, hm_ms longest_ms)
+{
+    return hm_min(hm_max((now - check->last_pass_at) / 4, STARTING_PAUSE_MS_MIN), longest_ms);
+}
+
+void hm_check_assume_starting(struct hm_check *check)
+{
+    for (struct hm_check *one = check; one; one = one->next_of_service) {
+        one->is_starting = one->health == HM_HEALTH_UNKNOWN && is_active(one);
+        if (one->is_starting) {
+            hm_ms now = hm_module_now(one->checks->ctx);
+            one->next_at = hm_min(one->next_at, now + starting_pause(one, now, one->plan.every_ms));
+        }
+    }
+    hm_check_assume_health(check, HM_HEALTH_FAILING);
 }
 
 void hm_check_wait(struct hm_check *check, bool waits)
@@ -389,8 +413,8 @@ static void set_health(struct hm_check *check, enum hm_health health)
     check->checks->changed = true;
 }
 
-/* Takes the result of a check into account. A service whose health is unknown needs a single pass,
- * whatever `rise` says. */
+/* Takes the result of a check into account. A service that is starting, or whose health is unknown,
+ * needs a single pass, whatever `rise` says. */
 static void handle_result(struct hm_check *check, bool passed, const char *why)
 {
     const char *id = check->plan.id && !passed ? check->plan.id : "";
@@ -404,9 +428,10 @@ static void handle_result(struct hm_check *check, bool passed, const char *why)
     check->is_result_pending = false;
     check->passes = passed ? check->passes + 1 : 0;
     check->fails = passed ? 0 : check->fails + 1;
-    if (passed && (check->health == HM_HEALTH_UNKNOWN ||
+    if (passed && (check->health == HM_HEALTH_UNKNOWN || check->is_starting ||
                    (check->health >= HM_HEALTH_FAILING && check->passes >= check->plan.rise))) {
         bool has_changed = !check->plan.listens || check->health == HM_HEALTH_FAILING;
+        check->is_starting = false;
         set_health(check, HM_HEALTH_PASSING);
         if (has_changed) {
             hm_module_log(check->checks->ctx, HM_LOG_INFO, "check passed", "service=%s addr=%s",
@@ -415,6 +440,8 @@ static void handle_result(struct hm_check *check, bool passed, const char *why)
     } else if (!passed && check->health == HM_HEALTH_PASSING && check->fails >= check->plan.fall) {
         set_health(check, HM_HEALTH_FAILING);
         log_failure(check, HM_LOG_WARN, "check failed", why);
+    } else if (check->is_starting && check->fails == check->plan.fall) {
+        log_failure(check, HM_LOG_WARN, "check has not passed since the boot", why);
     } else if (check->health == HM_HEALTH_UNKNOWN && check->fails == check->plan.fall) {
         /* A starting container initially reports a failure, so that is only informational. */
         log_failure(check, check->plan.reported ? HM_LOG_INFO : HM_LOG_WARN,
@@ -476,6 +503,9 @@ static void end_check(void *user, bool passed, const char *why)
 static hm_ms next_start(const struct hm_check *check, hm_ms now)
 {
     uint64_t every = check->plan.every_ms;
+    if (check->is_starting) {
+        return now + starting_pause(check, now, every);
+    }
     uint64_t moment = (uint32_t)(check->number * 2654435769u) * every >> 32;
     if (check->plan.listens) {
         moment = 0; /* one scan serves all port checks */

@@ -47,6 +47,9 @@ bool hm_check_is_timed_out(const struct hm_check *check);
 /* Initializes checks that have no result with the service's previous health. A port that was
  * open is treated as closed until the next tick checks it. */
 void hm_check_assume_health(struct hm_check *check, enum hm_health health);
+/* Like hm_check_assume_health, for a service that was passing before the machine booted. The
+ * service is failing until its first pass, and is checked more often meanwhile. */
+void hm_check_assume_starting(struct hm_check *check);
 
 /* If `waits` is true, holds the service until a new check passes, regardless of earlier results.
  * Otherwise releases the hold. */

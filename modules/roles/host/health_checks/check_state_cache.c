@@ -1,12 +1,14 @@
 /* Restores service health after a node restart. Passing services stay in rotation until a check
  * fails, and failing services remain a last resort. This applies only if the node is still the
  * same member. A removed node was offline for long or had crashed, so its services must pass a
- * check first. */
+ * check first. After a boot, the applications may not have started, so no service is passing. */
+#include "core/private_api/boot_calls.h"
 #include "modules/roles/host/host.h"
 
 #include <hivemind/system.h>
 
 #define PASSED_CHECKS_FILE "passed"
+#define BOOT_FILE          "boot"
 
 void hm_host_save_if_changed(struct hm_host *host, const char *file,
                              const struct hm_message *message, struct hm_buf *stored)
@@ -58,6 +60,10 @@ void hm_host_save_check_states(struct hm_host *host)
     }
     hm_host_save_if_changed(host, PASSED_CHECKS_FILE, &message, &host->saved_check_states);
     hm_free(passed->services);
+    if (host->has_booted) {
+        host->has_booted = false;
+        hm_boot_file_save(host->ctx, BOOT_FILE, host->machine_start);
+    }
 }
 
 /* Restores the health from before the restart. Services with an explicit check are restored only
@@ -84,7 +90,11 @@ static void restore_previous_health(struct hm_host *host, uint64_t joined)
         if (before && own->service.checked && joined == 0) {
             host->undecided = true;
         } else if (before && (!own->service.checked || passed->joined == joined)) {
-            hm_check_assume_health(own->check, before);
+            if (host->has_booted && before == HM_HEALTH_PASSING) {
+                hm_check_assume_starting(own->check);
+            } else {
+                hm_check_assume_health(own->check, before);
+            }
         }
     }
 }
@@ -93,6 +103,7 @@ void hm_host_load_check_states(struct hm_host *host)
 {
     struct hm_bytes bytes = hm_module_load_file(host->ctx, PASSED_CHECKS_FILE);
     host->machine_start = hm_boot_id();
+    host->has_booted = hm_boot_file_detect_boot(host->ctx, BOOT_FILE, host->machine_start);
     hm_buf_append(&host->saved_check_states, bytes.data, bytes.size);
     restore_previous_health(host, 0);
 }

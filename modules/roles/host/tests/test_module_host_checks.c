@@ -1,4 +1,5 @@
 /* Tests the health checks of the host role, and how their results affect services. */
+#include "core/private_api/boot_calls.h"
 #include "modules/roles/host/host.h"
 #include "modules/roles/host/tests/host_steps.h"
 
@@ -492,6 +493,90 @@ TEST(check_results_survive_a_restart)
         fixture_fini(&ctx);
     }
     fixture_fini(&before);
+}
+
+/* Starts the node again with its saved health. `skipped_starts` counts the starts in between of a
+ * release that does not write the boot file. */
+static void start_again(struct hm_module_ctx *ctx, const char *yaml, uint64_t skipped_starts)
+{
+    struct hm_buf passed = ctx->passed;
+    struct hm_buf boot_file = ctx->boot_file;
+    uint64_t previous = ctx->boot + skipped_starts;
+    ctx->passed = ctx->boot_file = (struct hm_buf){0};
+    fixture_fini(ctx);
+    fixture_init(ctx, &hm_host_module, true);
+    ctx->passed = passed;
+    ctx->boot_file = boot_file;
+    ctx->boot_before = previous;
+    ctx->boot = previous + 1;
+    assert_int_equal(fixture_start(ctx, yaml, &(struct hm_buf){0}), HM_OK);
+}
+
+static void run_connections_for(struct hm_module_ctx *ctx, hm_ms time)
+{
+    for (hm_ms end = ctx->now + time; ctx->now < end;) {
+        finish_connections(ctx);
+        fixture_advance(ctx, ctx->now + 50);
+    }
+}
+
+/* Starts a node whose service passes a slow check. Then the application stops, and the saved boot
+ * ID changes as in a boot. */
+static uint16_t prepare_boot(struct hm_module_ctx *ctx, struct hm_buf *yaml)
+{
+    uint16_t port = 0;
+    int fd = listen_on(&port);
+    hm_buf_printf(yaml,
+                  NEEDED
+                  "services: [{name: web, port: %u, check: {tcp: yes, interval: 60s, rise: 2}}]\n",
+                  port);
+    start(ctx, hm_buf_text(yaml));
+    ctx->joined = 7;
+    run_connections_for(ctx, 100);
+    close(fd);
+    const struct hm_host *host = hm_module_state(ctx);
+    hm_boot_file_save(ctx, "boot", host->machine_start + 1);
+    return port;
+}
+
+static void expect_health(struct hm_module_ctx *ctx, uint16_t port, char health)
+{
+    char expected[32];
+    snprintf(expected, sizeof expected, "web:%u %c", port, health);
+    expect_services(ctx, expected);
+}
+
+TEST(an_instance_is_a_last_resort_after_a_boot_until_one_check_passes)
+{
+    struct hm_module_ctx ctx;
+    HM_LOCAL(hm_buf, yaml);
+    uint16_t port = prepare_boot(&ctx, &yaml);
+    start_again(&ctx, hm_buf_text(&yaml), 0);
+    start_again(&ctx, hm_buf_text(&yaml), 0); /* the first start ended before the node had joined */
+    ctx.joined = 7;
+    run_connections_for(&ctx, 3000);
+    expect_health(&ctx, port, '-');
+    int fd = listen_on(&port);
+    run_connections_for(&ctx, 850);
+    expect_health(&ctx, port, '+');
+    close(fd);
+    start_again(&ctx, hm_buf_text(&yaml), 0); /* only the node restarts */
+    ctx.joined = 7;
+    run_connections_for(&ctx, 3000);
+    expect_health(&ctx, port, '+');
+    fixture_fini(&ctx);
+}
+
+TEST(a_boot_file_from_before_a_rollback_is_ignored)
+{
+    struct hm_module_ctx ctx;
+    HM_LOCAL(hm_buf, yaml);
+    uint16_t port = prepare_boot(&ctx, &yaml);
+    start_again(&ctx, hm_buf_text(&yaml), 1);
+    ctx.joined = 7;
+    run_connections_for(&ctx, 100);
+    expect_health(&ctx, port, '+');
+    fixture_fini(&ctx);
 }
 
 /* Health that an application reports takes effect as soon as the node starts, even before the
