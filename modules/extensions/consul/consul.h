@@ -2,6 +2,7 @@
 #pragma once
 
 #include "modules/extensions/consul/blocking.h"
+#include "modules/extensions/consul/boot_sessions.h"
 #include "modules/extensions/consul/machine_names.h"
 #include "modules/roles/http/api.h"
 
@@ -13,6 +14,7 @@ struct hm_consul {
     /* The following fields are only for the node's thread. */
     uint64_t deletion_index; /* the index of the latest deletion */
     uint64_t index_limit;    /* the stored upper limit of X-Consul-Index */
+    struct hm_boot_sessions boot_sessions;
 };
 
 extern const struct hm_http_extension hm_consul_extension;

@@ -95,8 +95,15 @@ static void *on_start(struct hm_module_ctx *ctx)
     hm_machine_names_init(&consul->names);
     consul->names.node = *hm_module_name(ctx);
     begin_indexes(consul, ctx);
+    hm_boot_sessions_init(&consul->boot_sessions, ctx);
     on_change(consul, ctx, &(struct hm_change_note){.kind = HM_CHANGE_ALL});
     return consul;
+}
+
+static hm_ms on_tick(void *state, struct hm_module_ctx *ctx, bool *has_written)
+{
+    struct hm_consul *consul = state;
+    return hm_boot_sessions_tick(&consul->boot_sessions, ctx, has_written);
 }
 
 static void on_stop(void *state)
@@ -181,6 +188,7 @@ const struct hm_http_extension hm_consul_extension = {
                 "in its configuration file and restart the node",
     .start = on_start,
     .change = on_change,
+    .tick = on_tick,
     .stop = on_stop,
     .syntax_of = syntax_of,
     .watch_of = watch_of,

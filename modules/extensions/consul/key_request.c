@@ -316,6 +316,11 @@ enum hm_status hm_key_request_run(struct hm_module_ctx *ctx, struct hm_http_call
         }
         return read_records(&run, hm_consul_of(call)->deletion_index);
     }
+    if (request->kind == HM_KEYS_CREATE &&
+        !hm_boot_sessions_are_ended(&hm_consul_of(call)->boot_sessions, ctx)) {
+        request->seen_version = hm_consul_keys_version(run.records);
+        return HM_STALE;
+    }
     hm_write_begin(&run.write, run.arena);
     enum hm_status status = prepare_write(ctx, &run);
     if (status == HM_OK && !may_write(&run)) {

@@ -58,7 +58,8 @@ struct hm_key_request {
  * - HM_OK: `output` holds the records as a consul_list, or `write` is the write id, or nothing
  *   changed.
  * - HM_EXISTS: a condition on the key, its index or its lock failed.
- * - HM_STALE: this node is behind, or the client is waiting for a change.
+ * - HM_STALE: this node is behind, has sessions of an earlier boot to end before it creates a
+ *   session, or the client is waiting for a change.
  * - Any other status: `output` holds the reason. */
 enum hm_status hm_key_request_run(struct hm_module_ctx *ctx, struct hm_http_call *call,
                                   struct hm_buf *output, uint64_t *write);

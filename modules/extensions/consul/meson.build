@@ -4,6 +4,7 @@ module = {
   'sources': files(
     'agent.c',
     'blocking.c',
+    'boot_sessions.c',
     'catalog.c',
     'changes.c',
     'checks.c',

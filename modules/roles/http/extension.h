@@ -34,6 +34,9 @@ struct hm_http_extension {
     void *(*start)(struct hm_module_ctx *ctx);
     /* Like the `change` hook of a module. The role then wakes the queries whose index has risen. */
     void (*change)(void *state, struct hm_module_ctx *ctx, const struct hm_change_note *note);
+    /* Called in every tick of the role, and soon after `start`. May call hm_module_write once, and
+     * then sets `*has_written`. Returns the latest time for the next call, or HM_NEVER. */
+    hm_ms (*tick)(void *state, struct hm_module_ctx *ctx, bool *has_written);
     void (*stop)(void *state);
 
     /* ---- on the HTTP thread, for requests below `prefix` ---- */

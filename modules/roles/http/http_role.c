@@ -322,6 +322,13 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         release_left(ctx, now);
     }
     wake_by(ctx, http->beat_at);
+    if (http->api.extension_state) {
+        bool has_written = false;
+        wake_by(ctx, http->api.extension->tick(http->api.extension_state, ctx, &has_written));
+        if (has_written) {
+            http->unanswered++;
+        }
+    }
     if (http->queried_count || http->waiting_count) {
         wake_by(ctx, http->sweep_at);
     }
@@ -404,7 +411,7 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
     }
     http->wake_at = HM_NEVER;
     http->beat_at = hm_http_feed_beat(&http->api.feed, hm_module_now(ctx));
-    wake_by(ctx, http->beat_at);
+    wake_by(ctx, http->api.extension_state ? hm_module_now(ctx) : http->beat_at);
     return status;
 }
 
