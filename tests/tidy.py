@@ -101,7 +101,7 @@ LAYERS = {
     "modules/sites": BELOW_CLI + [CLI, "ngx_hivemind/protocol"],
     "modules/roles/control": BELOW_CLI + [CLI, "modules/modules.h", "modules/sites"],
     "modules/roles/host": FOUNDATION + [ABI, "core/private_api", "core/conf", IO[0], "modules/modules.h", MODULE_LOADER,
-                                        "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],
+                                        "core/io/os/interface_addresses.h", "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],
     "modules/roles/host/health_checks/run_checks.c": BELOW_CLI + [CLI, "modules/roles/host/health_checks/check_run.h"],
     "modules/roles/http": FOUNDATION + IO + [ABI, "core/conf", "core/private_api/host_services.h", OUTPUT, MODULE_LOADER, CLI + "/problems",
                                              "core/private_api/notice_calls.h", "dns_processor/protocol/messages.h",

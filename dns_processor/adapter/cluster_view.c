@@ -4,6 +4,8 @@
 #include "core/conf/networks.h"
 #include "core/private_api/availability_calls.h"
 #include "core/private_api/site_calls.h"
+#include "core/service/instance_entry.h"
+#include "core/service/refusing_port.h"
 #include "core/service/site_declaration.h"
 #include "core/service/site_settings.h"
 #include "core/wire/message.h"
@@ -47,6 +49,7 @@ void hm_dns_collect_instance(void *context, const struct hm_module_instance *ins
             .served = instance->served,
             .healthy = instance->healthy,
             .suspect = instance->suspect,
+            .refuses = hm_service_refuses(hm_module_hosts_service(instance)),
             .unresponsive = instance->unresponsive,
             .announcer = instance->unresponsive ? (uint32_t)hm_hash_name_nocase(instance->host) : 0,
             .is_backup = hm_tags_have_backup((const struct hm_label *)(const void *)instance->tags,

@@ -1,6 +1,7 @@
 /* Collects the instances of a service from the view (view.h) and selects the instances to
  * return: the healthy instances, or all instances if none is healthy. */
 #include "core/service/availability.h"
+#include "core/service/refusing_port.h"
 #include "dns_processor/answers/view.h"
 
 #include <string.h>
@@ -99,6 +100,11 @@ bool hm_dns_targets_apply_filter(struct hm_dns_targets *targets,
 
 bool hm_dns_targets_select(struct hm_dns_targets *targets, bool needs_healthy)
 {
+    if (HM_FIND(targets->instances, targets->instance_count, one,
+                hm_instance_replaces_refusing(one->served && one->healthy && !one->suspect,
+                                              one->refuses, one->is_backup))) {
+        HM_FILTER(targets->instances, targets->instance_count, one, !one->refuses);
+    }
     struct hm_health_tally tally = {0};
     HM_EACH(targets->instances, targets->instance_count, instance) {
         if (instance->served) {

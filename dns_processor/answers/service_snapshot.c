@@ -34,7 +34,8 @@ struct hm_name hm_dns_address_host_of_key(const struct hm_name *key)
 static uint64_t hash_instance(const struct hm_dns_instance *instance)
 {
     uint64_t states = (uint64_t)instance->served | (uint64_t)instance->healthy << 1 |
-                      (uint64_t)instance->suspect << 2 | (uint64_t)instance->unresponsive << 3;
+                      (uint64_t)instance->suspect << 2 | (uint64_t)instance->unresponsive << 3 |
+                      (uint64_t)instance->refuses << 4;
     uint64_t numbers = (uint64_t)instance->weight << 32 | (uint64_t)instance->addr.port << 16 |
                        (uint64_t)instance->addr.family << 8 | states;
     uint64_t hash =

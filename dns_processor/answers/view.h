@@ -16,6 +16,7 @@ struct hm_dns_instance {
     bool healthy;      /* the health check, if any, passes, and `unresponsive` is false */
     bool suspect;      /* the instance is suspected to have failed, and comes last in answers */
     bool is_backup;    /* returned only if no other instance is healthy and free of suspicion */
+    bool refuses;      /* see core/service/refusing_port.h */
     bool unresponsive; /* not healthy only because the leader has marked its host */
     /* Hash of the name of the host that announces the instance; only set with `unresponsive`. */
     uint32_t announcer;

@@ -2,6 +2,8 @@
  * dns query`. */
 
 #include "core/private_api/site_calls.h"
+#include "core/service/instance_entry.h"
+#include "core/service/refusing_port.h"
 #include "core/service/site_settings.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/adapter/cluster_view.h"
@@ -161,6 +163,9 @@ static const char *explain_absence(const struct trace *trace,
     }
     if (trace->is_other_type) {
         return "this name has only other record types, such as SRV";
+    }
+    if (hm_service_refuses(hm_module_hosts_service(instance))) {
+        return "its port refuses connections: returned only while no other instance works";
     }
     return "max_answers reached: returned in other answers";
 }

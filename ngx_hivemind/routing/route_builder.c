@@ -3,6 +3,7 @@
 #include "core/conf/networks.h"
 #include "core/node/catalog/module_hosts.h"
 #include "core/service/managed_check.h"
+#include "core/service/refusing_port.h"
 #include "core/state/sites/declared_sites.h"
 #include "core/state/sites/kept_rules.h"
 #include "ngx_hivemind/routing/site_rules.h"
@@ -358,7 +359,8 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
         .failing = !instance->healthy && !instance->unresponsive,
         .is_unresponsive = instance->host->unresponsive_until != 0,
         .is_timed_out = !instance->healthy && instance->service->health == HM_HEALTH_TIMED_OUT,
-        .is_port_unseen = instance->service->health == HM_HEALTH_UNKNOWN,
+        .is_port_unseen =
+            instance->service->health == HM_HEALTH_UNKNOWN || hm_service_refuses(instance->service),
         .is_backup = variant->is_backup,
         .is_local = hm_addr_same_ip(&instance->addr, &service->batch->builder->own),
         .host = instance->host->name,

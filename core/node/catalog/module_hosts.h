@@ -5,19 +5,13 @@
 #pragma once
 
 #include "core/node/catalog/catalog.h"
+#include "core/service/instance_entry.h"
 
 #include <hivemind/committed.h>
 
 /* Convert an instance or a host. The results point into the arguments. */
 struct hm_module_instance hm_module_hosts_instance(const struct hm_catalog_instance *instance);
 struct hm_module_host hm_module_hosts_host(const struct hm_catalog_host *host);
-
-/* Returns the service entry of a result of hm_module_hosts_instance. */
-static inline const struct hm_service *
-hm_module_hosts_service(const struct hm_module_instance *instance)
-{
-    return (const void *)((const char *)instance->service - offsetof(struct hm_service, name));
-}
 
 /* A module's instance callback, passed as the context of hm_module_hosts_notify(). */
 struct hm_module_listener {

@@ -6,6 +6,7 @@
 #include "core/node/catalog/service_index.h"
 #include "core/node/queries/listing_queue.h"
 #include "core/node/runtime/incoming_requests.h"
+#include "core/service/refusing_port.h"
 #include "core/service/site_settings.h"
 #include "core/service/traffic_split.h"
 #include "core/state/sites/declared_sites.h"
@@ -32,6 +33,7 @@ struct page_builder {
     size_t implied_count;
     bool needs_last_resort;       /* of an instance without virtual hosts, for a site or a route */
     struct hm_health_tally tally; /* of the instances with the selected tag */
+    bool omits_refusing;          /* an instance with that tag replaces the refusing instances */
     struct hm_bytes split_record;
     struct hm_site_settings settings; /* in effect for the current service */
     struct hm_split split;
@@ -135,6 +137,8 @@ static struct hm_bytes reason_of(struct page_builder *builder,
     HM_LOCAL(hm_buf, text);
     if (*instance->reason) {
         hm_buf_append_text(&text, instance->reason);
+    } else if (hm_service_refuses(instance->service)) {
+        hm_buf_append_text(&text, "nothing listens on its port, which refuses connections");
     }
     if (is_served && !instance->healthy) {
         bool is_majority = instance->unresponsive && builder->tally.healthy > 0;
@@ -293,6 +297,12 @@ static void survey_instance(void *context, const struct hm_catalog_instance *ins
         uint32_t host =
             instance->unresponsive ? (uint32_t)hm_hash_name_nocase(&instance->host->name) : 0;
         hm_health_tally_add(&builder->tally, instance->healthy, instance->unresponsive, host);
+        const struct hm_service *service = instance->service;
+        builder->omits_refusing =
+            builder->omits_refusing ||
+            hm_instance_replaces_refusing(instance->healthy && !instance->suspect,
+                                          hm_service_refuses(service),
+                                          hm_tags_have_backup(service->tags, service->tags_count));
     }
 }
 
@@ -302,7 +312,8 @@ static bool is_passing(const struct page_builder *builder,
                        const struct hm_catalog_instance *instance)
 {
     bool is_needed = instance->unresponsive && hm_health_tally_needs_unresponsive(&builder->tally);
-    return instance->served && (instance->healthy || is_needed);
+    bool is_omitted = builder->omits_refusing && hm_service_refuses(instance->service);
+    return instance->served && (instance->healthy || is_needed) && !is_omitted;
 }
 
 static bool is_selected(const struct page_builder *builder,
@@ -416,6 +427,7 @@ static void list_service(struct page_builder *builder, const struct hm_name *nam
     builder->is_resumed = hm_name_equal_nocase(name, &builder->selection->from.service);
     builder->last_host = NULL;
     builder->tally = (struct hm_health_tally){0};
+    builder->omits_refusing = false;
     builder->split_record = hm_service_split(builder->node->view, name, &builder->split);
     builder->availability = hm_catalog_availability(catalog, offer);
     builder->lost_sites = hm_catalog_lost_sites(catalog, name);

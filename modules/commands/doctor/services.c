@@ -5,6 +5,7 @@
 #include "core/io/os/interface_addresses.h"
 #include "core/programs/hivemind/problems/problem_query.h"
 #include "core/service/availability.h"
+#include "core/service/check_tag.h"
 #include "core/service/lost_check.h"
 #include "core/service/tags.h"
 #include "core/wire/legacy_phrases.h"
@@ -227,6 +228,33 @@ static void report_pending_undrain(struct hm_doctor *doctor,
                   instance->service.text);
 }
 
+static bool is_check_disabled(const struct hm_doctor *doctor,
+                              const struct hm_instance_view *instance)
+{
+    const struct hm_conf_node *item = find_item(doctor, instance);
+    if (item) {
+        return hm_conf_is_set(item, "check") && hm_conf_flag(hm_conf_get(item, "check"), "none");
+    }
+    return HM_FIND(instance->tags, instance->tags_count, tag,
+                   hm_name_is(&tag->name, HM_CHECK_TAG "none"));
+}
+
+/* Returns true if the instance's default check has never found a listener. Before feature level 13,
+ * the health of such an instance is unknown, even if its port refuses connections. */
+static bool was_never_open(const struct hm_instance_view *instance)
+{
+    return instance->condition == HM_CONDITION_HEALTHY && instance->health != HM_HEALTH_PASSING;
+}
+
+/* Returns true, and appends the reason, if a port has neither a listener nor a port forward. A
+ * disabled check says that only other machines may be able to connect. */
+static bool is_port_closed(const struct hm_doctor *doctor, const struct hm_instance_view *instance,
+                           struct hm_buf *why)
+{
+    return !is_check_disabled(doctor, instance) && !hm_port_is_open(&instance->addr, why) &&
+           !hm_port_accepts_connections(&instance->addr);
+}
+
 /* Checks the instances of this machine. Adds the name of each faulty service to `faulty`. */
 static void check_local_instances(struct hm_doctor *doctor, const char *host, json_t *faulty)
 {
@@ -237,7 +265,7 @@ static void check_local_instances(struct hm_doctor *doctor, const char *host, js
         HM_LOCAL(hm_buf, why);
         bool is_own = strcmp(instance->host.text, host) == 0;
         size_t before = doctor->problems.count;
-        bool is_closed = is_own && !hm_port_is_open(&instance->addr, &why);
+        bool is_closed = is_own && is_port_closed(doctor, instance, &why);
         bool is_nginx = strcmp(service, HM_SITES_SERVICE) == 0;
         if (is_closed && is_nginx && hm_doctor_has_problem(doctor, "nginx-process")) {
             json_object_set_new(faulty, service, json_true()); /* that finding has the fix */
@@ -254,6 +282,13 @@ static void check_local_instances(struct hm_doctor *doctor, const char *host, js
                 hm_doctor_fix_reload(doctor);
             } else {
                 hm_doctor_fix(doctor, "hivemind withdraw %s %u", service, instance->addr.port);
+            }
+            if (!is_nginx && was_never_open(instance)) {
+                hm_doctor_fix(
+                    doctor,
+                    "# DNS omits a port that refuses local connections while another instance "
+                    "works. If a port forward serves only other machines, set %s",
+                    item ? "`check: {none: true}`" : "--check none");
             }
         } else if (is_own && has_lost_check(instance)) {
             json_object_set_new(faulty, service, json_true()); /* the host role reports the fix */

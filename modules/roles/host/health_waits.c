@@ -14,6 +14,7 @@
 struct hm_health_wait {
     uint64_t token;
     bool is_undrain;
+    bool is_published;
     struct hm_change_instance selector; /* only the service, port, address and timeout are set */
     struct hm_addr addr;                /* address for the report; none: several instances */
     char *warning;                      /* owned; NULL: none */
@@ -55,6 +56,11 @@ static bool is_result_pending(const struct hm_host_service *instance)
     /* After the report, `announce` sends HM_LOST_PORT_REQUEST. */
     return instance->history.comparison == HM_PORT_COMPARISON_RUNNING ||
            (!instance->service.draining && hm_check_is_result_pending(instance->check));
+}
+
+static bool awaits_connection(const struct hm_host_service *instance)
+{
+    return hm_check_awaits_connection(instance->check);
 }
 
 static bool is_unready(const struct hm_host_service *instance)
@@ -133,8 +139,17 @@ static void refuse_undrain(struct hm_host *host, uint64_t token,
 }
 
 /* Returns true if the wait has ended. The request is then answered, and `wait` owns nothing. */
-static bool try_to_finish(struct hm_host *host, const struct hm_health_wait *wait)
+static bool try_to_finish(struct hm_host *host, struct hm_health_wait *wait)
 {
+    if (!wait->is_published) {
+        /* Otherwise DNS would briefly return a port that refuses connections. */
+        if (hm_module_now(host->ctx) < wait->until &&
+            find_instance(host, wait, awaits_connection)) {
+            return false;
+        }
+        hm_host_publish(host);
+        wait->is_published = true;
+    }
     const struct hm_host_service *held =
         wait->is_undrain ? find_instance(host, wait, is_undrain_pending) : NULL;
     if (hm_module_now(host->ctx) < wait->until &&
@@ -177,7 +192,6 @@ void hm_host_report_after_checks(struct hm_host *host, const struct hm_host_requ
             hm_check_request_result((*instance)->check, timeout_ms);
         }
     }
-    hm_host_publish(host);
     if (!try_to_finish(host, &wait)) {
         HM_APPEND(host->health_waits, host->health_wait_count) = wait;
     }
@@ -188,8 +202,7 @@ void hm_host_report_after_checks(struct hm_host *host, const struct hm_host_requ
 void hm_host_tick_health_waits(struct hm_host *host)
 {
     for (size_t i = host->health_wait_count; i-- > 0;) {
-        const struct hm_health_wait wait = host->health_waits[i];
-        if (try_to_finish(host, &wait)) {
+        if (try_to_finish(host, &host->health_waits[i])) {
             host->health_waits[i] = host->health_waits[--host->health_wait_count];
         }
     }

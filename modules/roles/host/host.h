@@ -36,7 +36,8 @@ struct hm_host {
      * known whether this node is still the same member. Set only at the start: a change report
      * relies on `version` being 0 while this flag is set. */
     bool undecided;
-    uint64_t version; /* version of the host config that was published last; 0: none yet */
+    bool publishes_refusals; /* the feature level permits hm_service_refuses */
+    uint64_t version;        /* version of the host config that was published last; 0: none yet */
 };
 
 /* A decoded request. */

@@ -8,6 +8,7 @@
 #include "core/service/shutdown_tag.h"
 #include "core/service/tags.h"
 #include "core/service/ttl_tag.h"
+#include "core/wire/feature.h"
 #include "core/wire/instance_state_requests.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/lost_port_request.h"
@@ -73,7 +74,8 @@ static void hold_back(struct hm_service *service)
 }
 
 /* Returns the service with its current health. The result borrows the service's lists. */
-static struct hm_service describe_service(const struct hm_host_service *own)
+static struct hm_service describe_service(const struct hm_host *host,
+                                          const struct hm_host_service *own)
 {
     struct hm_service service = own->service;
     service.health = own->check ? (uint8_t)hm_check_health(own->check) : HM_HEALTH_UNKNOWN;
@@ -89,6 +91,9 @@ static struct hm_service describe_service(const struct hm_host_service *own)
     }
     if (service.health == HM_HEALTH_FAILING && hm_check_is_timed_out(own->check)) {
         service.health = HM_HEALTH_TIMED_OUT;
+    }
+    if (!service.checked && host->publishes_refusals && hm_check_refuses(own->check)) {
+        service.health = HM_HEALTH_FAILING; /* see core/service/refusing_port.h */
     }
     if (!service.draining && hm_check_waits(own->check)) {
         hold_back(&service);
@@ -122,7 +127,7 @@ static uint32_t describe_services(const struct hm_host *host, struct hm_arena *a
     uint32_t count = 0;
     HM_EACH(services->items, services->count, own) {
         struct hm_service *service = &list[count++];
-        *service = describe_service(*own);
+        *service = describe_service(host, *own);
         if ((*own)->ttl_s) {
             hm_ttl_tag_append(service, (*own)->ttl_s, arena);
         }
@@ -353,11 +358,24 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
     }
 }
 
+/* Follows the committed feature level. Returns true if the services must be published again. */
+static bool follow_feature_level(struct hm_host *host)
+{
+    uint32_t level = hm_module_feature(host->ctx);
+    if (level == 0 || (level >= HM_FEATURE_3_0) == host->publishes_refusals) {
+        return false;
+    }
+    host->publishes_refusals = level >= HM_FEATURE_3_0;
+    return HM_FIND(host->settings.services.items, host->settings.services.count, own,
+                   hm_check_refuses((*own)->check));
+}
+
 static void run_timers(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct hm_host *host = hm_module_state(ctx);
     bool changed = host->undecided;
     changed = hm_checks_tick(&host->checks, now) || changed;
+    changed = follow_feature_level(host) || changed;
     changed = hm_host_expire(host, now) || changed;
     changed = hm_port_tracker_update(host) || changed;
     if (hm_host_restore_check_states(host) && changed) {

@@ -1,7 +1,7 @@
 #include "modules/sites/declared/compared_sites.h"
 
 #include "core/service/availability.h"
-#include "core/service/check_tag.h"
+#include "core/service/refusing_port.h"
 #include "core/service/tags.h"
 #include "modules/sites/files/site_file.h"
 
@@ -307,18 +307,6 @@ static struct hm_instance_group *find_group(struct grouping *grouping,
     return group;
 }
 
-/* Returns true if the instance has the default check, which has not seen the port open yet.
- * A configuration file that disables the check leaves no tag, so its instance counts too. */
-static bool was_never_open(const struct hm_service *instance)
-{
-    if (instance->checked || instance->health != HM_HEALTH_UNKNOWN) {
-        return false;
-    }
-    const struct hm_addr address = hm_tags_address(instance->tags, instance->tags_count);
-    return hm_addr_is_none(&address) && !HM_FIND(instance->tags, instance->tags_count, tag,
-                                                 hm_name_is(&tag->name, HM_CHECK_TAG "none"));
-}
-
 static enum hm_readiness rate_instance(const struct hm_service *instance)
 {
     switch (hm_condition_of(instance, false, false)) {
@@ -330,7 +318,7 @@ static enum hm_readiness rate_instance(const struct hm_service *instance)
     case HM_CONDITION_FAILING:
         return HM_READINESS_DOUBTFUL;
     default:
-        return was_never_open(instance) ? HM_READINESS_DOUBTFUL : HM_READINESS_SERVING;
+        return hm_service_refuses(instance) ? HM_READINESS_DOUBTFUL : HM_READINESS_SERVING;
     }
 }
 

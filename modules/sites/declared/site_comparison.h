@@ -49,7 +49,7 @@ enum hm_readiness {
     HM_READINESS_ABSENT,   /* there is no instance */
     HM_READINESS_STOPPED,  /* the instance is drained or unlisted, or its port has closed */
     HM_READINESS_STARTING, /* its health check has not passed yet */
-    HM_READINESS_DOUBTFUL, /* it takes clients, but its check fails, or its port was never open */
+    HM_READINESS_DOUBTFUL, /* it takes clients, but its check fails, or its port refuses */
     HM_READINESS_SERVING,
 };
 

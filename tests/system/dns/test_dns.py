@@ -274,7 +274,8 @@ def test_services_reports_what_dns_answers():
         assert lookup(server, "db.corp.internal", A)[0] == NOERROR
         assert announce(servers.control, "db", servers.spare.pop()).returncode == 0
         until("another one is healthy", lambda: sorted(reported()) == [
-            ("failing", False, "failing its health check"), ("unknown", True, "")])
+            ("failing", False, "failing its health check"),
+            ("failing", True, "nothing listens on its port, which refuses connections")])
 
 
 def test_nameservers_are_those_that_serve_the_zone():
@@ -470,7 +471,8 @@ def test_query_trace_explains_the_answer():
                     f'join: ["127.0.0.1:{servers.control.port}"]\nservices:\n'
                     f"- {{name: db, port: {port}, check: {{tcp: true, interval: 100ms}}}}\n"
                     "- {name: db, port: 1, check: {tcp: true, interval: 100ms}}\n").start()
-        assert announce(servers.control, "db", 80, "--vhost", "shop.corp.internal").returncode == 0
+        assert announce(servers.control, "db", 80, "--vhost", "shop.corp.internal", "--check", "none").returncode == 0
+        assert announce(servers.control, "db", 2).returncode == 0
 
         def query(*words):
             return servers.control.cli("dns query", *words)
@@ -479,6 +481,7 @@ def test_query_trace_explains_the_answer():
         assert f"_db._tcp.corp.internal. 5 IN SRV 10 100 {port} h1.host.corp.internal.\n" in message_count, message_count
         assert "source: service db in zone corp.internal\n" in message_count, message_count
         assert re.search(r"\nh1 +127.0.0.1:1 +no +waiting for its health check to pass", message_count), message_count
+        assert re.search(r"127.0.0.1:2 +no +its port refuses connections", message_count), message_count
         done = query("DB.corp.internal", "--format", "json", "--trace")
         message_count = json.loads(done.stdout)
         assert message_count["code"] == "NOERROR" and message_count["records"] == ["db.corp.internal. 5 IN A 127.0.0.1"], message_count

@@ -127,13 +127,16 @@ def working_instances(state, service):
     return [instance for instance in state.instances(service) if state.condition(instance) in ("healthy", "suspect")]
 
 
-def dns_instances(state, service):
-    """DNS ignores splits, and fails open."""
-    working = working_instances(state, service)
+def dns_instances(state, service, protocol=None):
+    """DNS ignores splits, and fails open. An SRV name selects among the instances of its protocol."""
+    def has_protocol(instance):
+        return protocol in (None, "udp" if instance.udp else "tcp")
+
+    working = state.omit_refusing(list(filter(has_protocol, working_instances(state, service))))
     working = [instance for instance in working if state.condition(instance) == "healthy"] or working  # a paused host is marked
     if any(state.condition(instance) == "healthy" and not instance.backup for instance in working):
         return [instance for instance in working if not instance.backup]
-    return working or [instance for instance in state.instances(service) if state.condition(instance) == "failing"]
+    return working or [instance for instance in state.instances(service) if state.condition(instance) == "failing" and has_protocol(instance)]
 
 
 def is_split_accepted(state, service, shares, force):

@@ -161,7 +161,7 @@ def check_dns(run):
                 {address_of(*instance.endpoint) for instance in instances})
         for protocol in "tcp", "udp":
             records = resolve(run, f"_{service}._{protocol}.{ZONE}", dnsquery.SRV)
-            targets = [instance for instance in instances if instance.udp == (protocol == "udp")]
+            targets = dns_instances(run.state, service, protocol)
             weights = [weight for _, weight, _ in records]  # only their ratios matter
             compare(f"DNS: SRV records of {service} for {protocol}",
                     {(priority, round(weight / min(weights)), run.cluster.endpoints[port]) for priority, weight, port in records},

@@ -66,11 +66,11 @@ def omits_login(old, new):
 
 
 def describe_instance(state, instance):
-    """Returns the condition of an instance, "unlisted", or "never open" if it takes clients although its default check has never passed."""
+    """Returns the condition of an instance, "unlisted", or "refusing" if it takes clients although its port refuses connections."""
     if not Pool(state, instance.service).is_listed(instance):
         return "unlisted"
     condition = state.condition(instance)
-    return "never open" if condition == "healthy" and instance.is_checked and instance.key not in state.passed else condition
+    return "refusing" if condition == "healthy" and state.refuses(instance) else condition
 
 
 def list_entries(state, needs_login_service, ignored=()):
@@ -371,7 +371,7 @@ def permitted_refusals(before, after, name, declaration):
 
 def list_warned_paths(before, after, declaration):
     """Returns the names with a prefix that a site command must mention in a warning or an error."""
-    not_working = (*STOPPED, "waiting", "failing", "never open")
+    not_working = (*STOPPED, "waiting", "failing", "refusing")
     pending = [*list_idle_entries(before, after, (*STOPPED, "waiting")), *list_idle_entries(before, after, not_working),
                *list_idle_removed_routes(before, after, not_working)]
     uncovered = Comparison(before, after, declaration).list_uncovered_paths()

@@ -69,6 +69,8 @@ def verdict_of(state, service, site=None):
 def is_served(state, instance):
     """The column SERVED ignores splits and backups, but includes the last resort of a site."""
     condition = state.condition(instance)
+    if instance not in state.omit_refusing(state.instances(instance.service)):
+        return False
     if condition == "suspect":  # the leader has marked the paused host
         return "healthy" not in map(state.condition, state.instances(instance.service))
     if condition != "failing":

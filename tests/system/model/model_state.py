@@ -77,6 +77,17 @@ class State:
             return "failing" if instance.has_active_check else "closed"
         return "suspect" if self.hosts[instance.host] == "paused" else "healthy"
 
+    def refuses(self, instance):
+        """Whether the default check has never passed, and the instance's TCP port refuses connections."""
+        has_only_default_check = instance.is_checked and not instance.has_active_check and instance.origin != "container"
+        return has_only_default_check and not instance.udp and instance.key not in self.passed and not self.passes_check(instance)
+
+    def omit_refusing(self, instances):
+        """Returns the instances among which DNS and the listings choose."""
+        if any(self.condition(instance) == "healthy" and not self.refuses(instance) and not instance.backup for instance in instances):
+            return [instance for instance in instances if not self.refuses(instance)]
+        return instances
+
     def settle(self):
         """Applies what the cluster does by itself after a step: the checks run."""
         for instance in filter(self.passes_check, self.instances()):

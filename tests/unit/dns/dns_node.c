@@ -309,7 +309,8 @@ void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *
                          void *context)
 {
     struct hm_addr addr;
-    struct hm_module_instance nginx = {.service = service,
+    const struct hm_service entry = {.name = *service};
+    struct hm_module_instance nginx = {.service = &entry.name,
                                        .host = &catalog.host.name,
                                        .addr = &addr,
                                        .served = true,

@@ -537,6 +537,33 @@ TEST(test_unresponsive_instances_are_a_last_resort)
     }
 }
 
+/* The instances are r: refusing, h: healthy, b: a backup, f: failing, s: suspect, d: drained. */
+TEST(test_a_refusing_port_is_omitted_only_beside_a_healthy_instance)
+{
+    static const char *const rows[][2] = {{"rh", "h"}, {"r", "r"},   {"rr", "rr"}, {"rb", "r"},
+                                          {"rf", "r"}, {"rs", "rs"}, {"rd", "r"}};
+    HM_EACH(rows, HM_COUNT(rows), row) {
+        HM_LOCAL(hm_dns_targets, targets);
+        char selected[8] = "";
+        const char *instances = (*row)[0];
+        for (uint8_t i = 0; instances[i]; i++) {
+            hm_dns_targets_add_instance(
+                &targets, &(struct hm_dns_instance){.addr = {4, {10, 0, 0, i}, 80},
+                                                    .served = instances[i] != 'd',
+                                                    .healthy = instances[i] != 'f',
+                                                    .suspect = instances[i] == 's',
+                                                    .is_backup = instances[i] == 'b',
+                                                    .refuses = instances[i] == 'r',
+                                                    .announcer = (uint32_t)instances[i]});
+        }
+        assert_true(hm_dns_targets_select(&targets, true));
+        for (size_t i = 0; i < targets.instance_count; i++) {
+            selected[i] = (char)targets.instances[i].announcer;
+        }
+        assert_string_equal(selected, (*row)[1]);
+    }
+}
+
 /* A service has more than 64 KiB of SRV records. The UDP response is truncated, and the TCP
  * response has as many records as fit. */
 TEST(test_an_oversized_srv_answer_is_cut_to_fit_tcp)

@@ -1,9 +1,13 @@
 #include "core/programs/hivemind/local_system/port_owner.h"
 
 #include "core/io/os/interface_addresses.h"
+#include "core/io/os/socket.h"
 #include "core/io/os/text_file.h"
 
+#include <poll.h>
 #include <string.h>
+
+static constexpr int CONNECT_MS = 1000;
 
 static bool is_unit(struct hm_bytes name)
 {
@@ -88,6 +92,13 @@ bool hm_port_is_open(const struct hm_addr *addr, struct hm_buf *why)
         hm_buf_printf(why, "nothing listens on port %u", addr->port);
     }
     return false;
+}
+
+bool hm_port_accepts_connections(const struct hm_addr *addr)
+{
+    HM_AUTO_CLOSE int fd = hm_socket_connect(addr, SOCK_STREAM);
+    struct pollfd connection = {.fd = fd, .events = POLLOUT};
+    return fd >= 0 && poll(&connection, 1, CONNECT_MS) == 1 && !(connection.revents & POLLERR);
 }
 
 void hm_port_owner_describe(const struct hm_port_owner *owner, struct hm_buf *out)

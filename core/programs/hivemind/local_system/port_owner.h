@@ -26,5 +26,7 @@ void hm_port_owner_parse_unit(struct hm_bytes cgroup, char out[HM_UNIT_BYTES]);
  * for clients' errors: "nothing listens on port 8080". Also true for an address of another machine,
  * which cannot be checked from here. */
 bool hm_port_is_open(const struct hm_addr *addr, struct hm_buf *why);
+/* Returns true if a TCP connection succeeds within a second, perhaps through a port forward. */
+bool hm_port_accepts_connections(const struct hm_addr *addr);
 /* Appends a description such as "dnsmasq (pid 411, dnsmasq.service) at UDP 0.0.0.0:53". */
 void hm_port_owner_describe(const struct hm_port_owner *owner, struct hm_buf *out);

@@ -4,6 +4,7 @@
 #include "core/programs/hivemind/output/show.h"
 #include "core/service/availability_text.h"
 #include "core/service/check_tag.h"
+#include "core/service/refusing_port.h"
 #include "core/wire/instance_state_requests.h"
 #include "core/wire/route_requests.h"
 
@@ -143,7 +144,8 @@ static bool is_outdated(const struct hm_instance_view *instance, const struct hm
     const struct hm_instance_facts requested = {listed.condition, announce->tags,
                                                 announce->tags_count, announce->vhosts,
                                                 announce->vhosts_count};
-    return report->status == (instance->passing ? HM_NOT_READY : HM_OK) ||
+    bool is_ready = instance->passing || hm_instance_view_refuses(instance);
+    return report->status == (is_ready ? HM_NOT_READY : HM_OK) ||
            !hm_instance_facts_equal(&listed, &requested);
 }
 

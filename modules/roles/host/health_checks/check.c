@@ -1,5 +1,6 @@
 #include "modules/roles/host/health_checks/check.h"
 
+#include "core/io/os/interface_addresses.h"
 #include "core/service/check_tag.h"
 #include "modules/roles/host/health_checks/check_command.h"
 #include "modules/roles/host/health_checks/port_scanner.h"
@@ -17,6 +18,8 @@ static constexpr uint64_t GROUP_MS = 100;
 
 /* The shortest pause between the checks of an application that may be starting. */
 static constexpr hm_ms STARTING_PAUSE_MS_MIN = 500;
+/* The longest pause between connections to a port that was never open. */
+static constexpr hm_ms CONNECT_PAUSE_MS_MAX = 5000;
 
 /* The range of the interval at which a running port scan is polled. */
 #define SCAN_POLL_MS_MIN 2u
@@ -48,6 +51,7 @@ struct hm_check {
     enum hm_health reported; /* last reported health; HM_HEALTH_UNKNOWN: none yet */
     bool listening;          /* result of the last port scan, for a plan with `listens` */
     bool awaits_pass;        /* hm_check_wait was called, and the check has not passed since */
+    bool refuses;            /* see hm_check_refuses */
     bool is_starting;        /* see hm_check_assume_starting */
     bool is_timed_out;       /* see hm_check_is_timed_out */
     bool has_error;          /* the last run that did not time out has failed */
@@ -65,8 +69,9 @@ struct hm_check {
     struct hm_command_run *run;
     /* Descriptor from hm_command_cancel for a killed command that may still run; -1: none. */
     int killed;
-    hm_ms next_at;  /* when to start the next probe or command */
-    hm_ms deadline; /* deadline of the running probe or command */
+    hm_ms next_at;    /* when to start the next probe or command */
+    hm_ms deadline;   /* deadline of the running probe or command */
+    hm_ms connect_at; /* earliest time to connect to a port that was never open; HM_NEVER: never */
 };
 
 void hm_checks_init(struct hm_checks *checks, struct hm_module_ctx *ctx)
@@ -141,6 +146,9 @@ struct hm_check *hm_check_new(struct hm_checks *checks, const struct hm_check_pl
     checks->first = check;
     check->next_of_service =
         plan->next ? hm_check_new(checks, plan->next, name, addr, health) : NULL;
+    if (check->next_of_service) {
+        check->next_of_service->connect_at = HM_NEVER; /* only a sole check can report a refusal */
+    }
     return check;
 }
 
@@ -290,6 +298,10 @@ void hm_check_assume_health(struct hm_check *check, enum hm_health health)
     for (; check; check = check->next_of_service) {
         if (check->health == HM_HEALTH_UNKNOWN) {
             if (check->plan.listens) {
+                if (check->probe) {
+                    cancel_check(check); /* its result is for a port that was never open */
+                    check->next_at = hm_module_now(check->checks->ctx);
+                }
                 check->checks->awaits_scan = true;
                 check->health = HM_HEALTH_FAILING;
             } else if (check->reported >= HM_HEALTH_FAILING) {
@@ -343,6 +355,23 @@ static bool was_never_open(const struct hm_check *check)
     return check->plan.listens && check->health == HM_HEALTH_UNKNOWN;
 }
 
+bool hm_check_refuses(const struct hm_check *check)
+{
+    return check && was_never_open(check) && check->refuses;
+}
+
+bool hm_check_awaits_connection(const struct hm_check *check)
+{
+    return check && was_never_open(check) && check->is_result_pending;
+}
+
+/* Returns true if the check may connect to its port, which was never open. A router may refuse a
+ * connection from inside to an address that it forwards, so the address must be local. */
+static bool may_connect(const struct hm_check *check)
+{
+    return check->connect_at != HM_NEVER && !check->plan.udp_only && hm_route_is_own(&check->addr);
+}
+
 static bool has_passed(const struct hm_check *check)
 {
     if (was_never_open(check)) {
@@ -357,8 +386,14 @@ static bool has_passed(const struct hm_check *check)
 void hm_check_request_result(struct hm_check *check, uint32_t timeout_ms)
 {
     for (; check && hm_module_io(check->checks->ctx); check = check->next_of_service) {
-        if (was_never_open(check) || check->plan.reported || check->plan.timeout_ms > timeout_ms) {
+        if (check->plan.reported || check->plan.timeout_ms > timeout_ms) {
             continue;
+        }
+        if (was_never_open(check)) {
+            if (!may_connect(check)) {
+                continue;
+            }
+            check->connect_at = 0;
         }
         check->is_result_pending = true;
         /* An additional run must not shorten the time that `fall` or `rise` require. */
@@ -470,11 +505,58 @@ bool hm_check_report(struct hm_check *check, const char *id, enum hm_health heal
     return check;
 }
 
+/* ---- a port that was never open ---- */
+
+static void end_connection_attempt(struct hm_check *check)
+{
+    hm_ms now = hm_module_now(check->checks->ctx);
+    check->is_result_pending = false;
+    check->connect_at = now + starting_pause(check, now, CONNECT_PAUSE_MS_MAX);
+}
+
+static void on_connection_result(void *user, bool is_accepted, const char *)
+{
+    struct hm_check *check = user;
+    bool refuses = !is_accepted && (check->refuses || hm_probe_is_refused(check->probe));
+    check->checks->changed |= refuses != check->refuses;
+    check->refuses = refuses;
+    check->finished_probe = check->probe;
+    check->probe = nullptr;
+    end_connection_attempt(check);
+    if (is_accepted) {
+        check->connect_at = HM_NEVER; /* MySQL blocks an address after repeated probes */
+    }
+    hm_module_wake(check->checks->ctx, 0);
+}
+
+/* Finds out whether a port without a listener refuses connections, or is forwarded. */
+static void connect_to_unopened_port(struct hm_check *check, hm_ms now)
+{
+    if (now < check->connect_at) {
+        return;
+    }
+    if (may_connect(check)) {
+        const char *why;
+        check->deadline = now + check->plan.timeout_ms;
+        check->probe = hm_probe_start(hm_module_io(check->checks->ctx), &check->addr, &check->plan,
+                                      on_connection_result, check, &why);
+    }
+    if (!check->probe) {
+        end_connection_attempt(check);
+    }
+}
+
+/* ---- running the checks ---- */
+
 static void handle_timeout(struct hm_check *check)
 {
     /* An application that reports an error and then falls silent may be shutting down. */
     bool was_passing = check->health == HM_HEALTH_PASSING && !check->has_error;
     cancel_check(check);
+    if (was_never_open(check)) {
+        end_connection_attempt(check);
+        return;
+    }
     handle_result(check, false, "timed out");
     if (was_passing && check->health == HM_HEALTH_FAILING && !check->plan.listens) {
         check->is_timed_out = true;
@@ -531,6 +613,8 @@ static void start_check(struct hm_check *check, hm_ms now)
     if (check->plan.listens && (check->listening || check->health == HM_HEALTH_UNKNOWN)) {
         if (check->listening) {
             handle_result(check, true, "");
+        } else {
+            connect_to_unopened_port(check, now);
         }
         return;
     }
@@ -582,7 +666,8 @@ static void look_up_port(struct hm_check *check, hm_ms now)
     struct hm_port_query query = build_port_query(check);
     bool is_open = hm_port_scanner_look_up(checks->scanner, &query);
     bool is_about_to_fail = check->health == HM_HEALTH_PASSING && check->fails > 0;
-    bool is_awaited = check->awaits_pass || check->is_result_pending || checks->awaits_scan;
+    bool is_requested = check->is_result_pending && !was_never_open(check);
+    bool is_awaited = check->awaits_pass || is_requested || checks->awaits_scan;
     bool is_urgent = check->listening || is_about_to_fail || is_awaited;
     if (!is_open && (is_urgent || now >= checks->rescan_at)) {
         check->port_step = PORT_QUEUED;

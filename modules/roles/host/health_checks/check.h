@@ -44,6 +44,9 @@ bool hm_check_is_closed(const struct hm_check *check);
 /* Returns true if a check of the service fails, and all its failed runs have timed out. An
  * application that fails its check on purpose, in order to shut down, responds or refuses. */
 bool hm_check_is_timed_out(const struct hm_check *check);
+/* Returns true if the default check has never found a listener, and the port refuses connections.
+ * `check` may be NULL. */
+bool hm_check_refuses(const struct hm_check *check);
 /* Initializes checks that have no result with the service's previous health. A port that was
  * open is treated as closed until the next tick checks it. */
 void hm_check_assume_health(struct hm_check *check, enum hm_health health);
@@ -56,10 +59,13 @@ void hm_check_assume_starting(struct hm_check *check);
 void hm_check_wait(struct hm_check *check, bool waits);
 bool hm_check_waits(const struct hm_check *check);
 /* Requests a new result from each check of a service. Skips checks that may take longer than
- * `timeout_ms`, TTL checks, and a port that was never open. `check` may be NULL. */
+ * `timeout_ms`, and TTL checks. For a port that was never open, the result is that of a connection.
+ * `check` may be NULL. */
 void hm_check_request_result(struct hm_check *check, uint32_t timeout_ms);
 /* Returns true while a result that hm_check_request_result requested is missing. */
 bool hm_check_is_result_pending(const struct hm_check *check);
+/* Returns true if the missing result is that of a port that was never open. */
+bool hm_check_awaits_connection(const struct hm_check *check);
 /* Returns the first check of a service that is not passing, or whose latest run has not confirmed
  * that state. Returns NULL if there is none. A port that was never open is ignored. */
 const struct hm_check *hm_check_find_not_passing(const struct hm_check *check);

@@ -19,6 +19,7 @@ struct hm_probe {
     struct hm_module_watch *watch;
     int fd; /* -1: the connection is closed */
     bool connected;
+    bool is_refused;                 /* outlasts the connection */
     struct hm_grpc_call *grpc;       /* NULL: not a gRPC probe */
     struct hm_tls *tls;              /* NULL: plain HTTP or TCP */
     uint32_t status;                 /* expected HTTP status; 0: any of 2xx and 3xx */
@@ -38,6 +39,11 @@ bool hm_probe_is_open(const struct hm_probe *probe)
     return probe->fd >= 0;
 }
 
+bool hm_probe_is_refused(const struct hm_probe *probe)
+{
+    return probe->is_refused;
+}
+
 static void close_connection(struct hm_probe *probe)
 {
     if (probe->watch) {
@@ -47,7 +53,7 @@ static void close_connection(struct hm_probe *probe)
     hm_grpc_call_free(probe->grpc);
     close(probe->fd);
     hm_buf_fini(&probe->request);
-    *probe = (struct hm_probe){.fd = -1};
+    *probe = (struct hm_probe){.fd = -1, .is_refused = probe->is_refused};
 }
 
 void hm_probe_free(struct hm_probe *probe)
@@ -246,6 +252,7 @@ static void on_ready(void *user, int)
         error = ECONNREFUSED;
     }
     if (error) {
+        probe->is_refused = error == ECONNREFUSED;
         end_probe(probe, false, strerror(error));
     } else if (probe->request.size) {
         probe->connected = true;

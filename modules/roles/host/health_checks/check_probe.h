@@ -20,5 +20,7 @@ struct hm_probe *hm_probe_start(const struct hm_module_io *io, const struct hm_a
 /* Returns true while the probe has a connection. After its result, an HTTP probe reads the rest of
  * the body, because closing the connection early would cause an error in the application. */
 bool hm_probe_is_open(const struct hm_probe *probe);
+/* Returns true if the probe has failed because its connection was refused. */
+bool hm_probe_is_refused(const struct hm_probe *probe);
 /* Closes the connection, and frees the probe. Must not be called from `done`. Accepts NULL. */
 void hm_probe_free(struct hm_probe *probe);

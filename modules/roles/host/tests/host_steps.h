@@ -21,8 +21,8 @@ static inline void start(struct hm_module_ctx *ctx, const char *yaml)
 }
 
 /* Asserts the services that were last published, in the form "web:80 vhost *". The marks are +
- * for passing, - for failing, x for closed, t for timed out, ? for not yet checked, and * for
- * draining. */
+ * for passing, - for failing, x for closed, t for timed out, ? for not yet checked, r for
+ * refusing, and * for draining. */
 static inline void expect_services(struct hm_module_ctx *ctx, const char *expected)
 {
     struct hm_arena arena = {0};
@@ -46,6 +46,8 @@ static inline void expect_services(struct hm_module_ctx *ctx, const char *expect
         if (service->checked) {
             assert_in_range(service->health, HM_HEALTH_UNKNOWN, HM_HEALTH_TIMED_OUT);
             hm_buf_printf(&text, " %c", "?+-xt"[service->health]);
+        } else if (service->health == HM_HEALTH_FAILING) {
+            hm_buf_append_text(&text, " r");
         }
         hm_buf_append_text(&text, service->draining ? " *" : "");
         if (service->weight != 100) {

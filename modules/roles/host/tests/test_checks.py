@@ -114,7 +114,8 @@ def test_the_default_check_detects_a_closed_port():
         assert not instance(control, "web")["served"]
         with socket.create_server(("127.0.0.1", port)):
             until("it is back", lambda: instance(control, "web")["health"] == "passing")
-        assert instance(control, "other")["health"] == "unknown"
+        until("the port that was never open refuses", lambda: instance(control, "other")["health"] == "failing")
+        assert instance(control, "other")["served"]
 
 
 def test_announce_prints_the_configuration_for_a_check_command_without_a_unit():

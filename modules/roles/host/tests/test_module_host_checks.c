@@ -26,6 +26,13 @@ static int listen_on(uint16_t *port)
     return fd;
 }
 
+static void expect_health(struct hm_module_ctx *ctx, uint16_t port, char health)
+{
+    char expected[32];
+    snprintf(expected, sizeof expected, "web:%u %c", port, health);
+    expect_services(ctx, expected);
+}
+
 /* Runs the next check to completion. */
 static void check_once(struct hm_module_ctx *ctx)
 {
@@ -77,7 +84,7 @@ TEST(a_closed_port_fails_the_default_check)
     ctx.joined = 7;
     announce(&ctx, "web", port);
     run_checks_for(&ctx, 5000);
-    expect_services(&ctx, served); /* it never was open */
+    expect_health(&ctx, port, 'r'); /* it never was open */
     fixture_open_port = port;
     run_checks_for(&ctx, 400);
     fixture_open_port = 0;
@@ -539,13 +546,6 @@ static uint16_t prepare_boot(struct hm_module_ctx *ctx, struct hm_buf *yaml)
     return port;
 }
 
-static void expect_health(struct hm_module_ctx *ctx, uint16_t port, char health)
-{
-    char expected[32];
-    snprintf(expected, sizeof expected, "web:%u %c", port, health);
-    expect_services(ctx, expected);
-}
-
 TEST(an_instance_is_a_last_resort_after_a_boot_until_one_check_passes)
 {
     struct hm_module_ctx ctx;
@@ -726,5 +726,54 @@ TEST(a_check_path_cannot_inject_a_second_request)
                      HM_BAD_CONFIG);
     assert_non_null(strstr(fixture_text(&error), "a.yaml:6:13: the check path must not "));
     hm_buf_fini(&error);
+    fixture_fini(&ctx);
+}
+
+static void announce_and_wait(struct hm_module_ctx *ctx, uint16_t port)
+{
+    const struct hm_message message =
+        HM_MSG(announce, .service = hm_name_of("web"), .port = port, .timeout_ms = 5000);
+    assert_int_equal(fixture_request(ctx, nullptr, &message), HM_OK);
+    run_connections_for(ctx, 100);
+    assert_non_null(strstr(fixture_text(&ctx->answer), "report "));
+}
+
+/* The fixture reports no listener, so a port that accepts connections looks like a port forward. */
+TEST(a_port_that_was_never_open_gets_connections_until_one_succeeds)
+{
+    struct hm_module_ctx ctx;
+    uint16_t port = 0;
+    close(listen_on(&port));
+    start(&ctx, NEEDED);
+    uint64_t version = ctx.seq;
+    announce_and_wait(&ctx, port);
+    expect_health(&ctx, port, 'r');
+    assert_int_equal(ctx.seq, version + 1);
+    run_connections_for(&ctx, 60000);
+    int fd = listen_on(&port);
+    fcntl(fd, F_SETFL, O_NONBLOCK);
+    run_connections_for(&ctx, 5500);
+    char served[32];
+    snprintf(served, sizeof served, "web:%u", port);
+    expect_services(&ctx, served);
+    announce_and_wait(&ctx, port);
+    run_connections_for(&ctx, 20000);
+    assert_int_equal(close(accept4(fd, nullptr, nullptr, SOCK_CLOEXEC)), 0);
+    assert_int_equal(accept4(fd, nullptr, nullptr, SOCK_CLOEXEC), -1);
+    close(fd);
+    fixture_fini(&ctx);
+}
+
+TEST(a_refusal_is_published_from_feature_level_13)
+{
+    struct hm_module_ctx ctx;
+    start(&ctx, NEEDED "services: [{name: a, port: 1}, {name: b, port: 1, udp: yes}, {name: c, "
+                       "port: 1, check: {none: yes}}]\n");
+    ctx.feature = HM_FEATURE_2_1;
+    run_connections_for(&ctx, 1000);
+    expect_services(&ctx, "a:1, b:1, c:1");
+    ctx.feature = HM_FEATURE_3_0;
+    run_connections_for(&ctx, 400);
+    expect_services(&ctx, "a:1 r, b:1, c:1");
     fixture_fini(&ctx);
 }

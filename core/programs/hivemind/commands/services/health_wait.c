@@ -1,7 +1,6 @@
 #include "core/programs/hivemind/commands/services/health_wait.h"
 
 #include "core/io/os/interface_addresses.h"
-#include "core/io/os/socket.h"
 #include "core/programs/hivemind/commands/services/propagation_output.h"
 #include "core/programs/hivemind/local_system/port_owner.h"
 #include "core/service/availability_text.h"
@@ -13,7 +12,6 @@
 
 #define WAIT_MS_DEFAULT 60000u
 #define POLL_MS         250
-#define CONNECT_MS      1000
 
 void hm_health_wait_check_option(const struct hm_invocation *invocation, struct argp_state *state)
 {
@@ -21,13 +19,6 @@ void hm_health_wait_check_option(const struct hm_invocation *invocation, struct 
     if (time && *time) {
         (void)hm_option_duration(state, time, "--wait-healthy");
     }
-}
-
-static bool accepts_connections(const struct hm_addr *addr)
-{
-    HM_AUTO_CLOSE int fd = hm_socket_connect(addr, SOCK_STREAM);
-    struct pollfd connection = {.fd = fd, .events = POLLOUT};
-    return fd >= 0 && poll(&connection, 1, CONNECT_MS) == 1 && !(connection.revents & POLLERR);
 }
 
 /* An instance of unknown health is served even if its application has never started, and a check
@@ -42,9 +33,10 @@ static bool is_ready(const struct hm_instance_view *instance)
     }
     if (hm_route_is_own(&instance->addr)) {
         HM_LOCAL(hm_buf, ignored);
-        return hm_port_is_open(&instance->addr, &ignored) || accepts_connections(&instance->addr);
+        return hm_port_is_open(&instance->addr, &ignored) ||
+               hm_port_accepts_connections(&instance->addr);
     }
-    return is_udp || accepts_connections(&instance->addr); /* remote UDP cannot be tested */
+    return is_udp || hm_port_accepts_connections(&instance->addr); /* remote UDP cannot be tested */
 }
 
 /* Returns true if all selected instances of this host are ready. Otherwise sets `reason`.

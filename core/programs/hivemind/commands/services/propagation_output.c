@@ -158,7 +158,7 @@ int hm_change_request(struct hm_invocation *invocation, const struct hm_message 
 void hm_warn_closed_port(const struct hm_name *service, const struct hm_addr *addr)
 {
     HM_LOCAL(hm_buf, why);
-    if (!hm_port_is_open(addr, &why)) {
+    if (!hm_port_is_open(addr, &why) && !hm_port_accepts_connections(addr)) {
         hm_print_error(
             "warning: %s. Connections to %s will fail until the application listens on %s",
             hm_buf_text(&why), service->text, HM_ADDR_TEXT(addr));

@@ -19,6 +19,6 @@ int hm_change_print(struct hm_invocation *invocation, const struct hm_message *r
 int hm_change_request(struct hm_invocation *invocation, const struct hm_message *request,
                       struct hm_change_effect *effect, const char *subject, const char *what);
 
-/* Warns if nothing listens on a service's port. This is not an error, because services are often
- * announced before they start. */
+/* Warns if a service's port has no listener, and refuses a connection. This is not an error,
+ * because services are often announced before they start. */
 void hm_warn_closed_port(const struct hm_name *service, const struct hm_addr *addr);
