@@ -167,6 +167,41 @@ void hm_check_tag_write(const struct hm_check_tag *check, struct hm_buf *out)
     write_name_field(check, out);
 }
 
+bool hm_check_tag_is_invalid(const char *tag)
+{
+    struct hm_check_tag check;
+    return hm_check_tag_has_prefix(tag) && !hm_check_tag_read(tag, &check);
+}
+
+static bool has_tag(const struct hm_label *tags, uint32_t count, const char *wanted)
+{
+    char tag[HM_TAG_BYTES_MAX + 1];
+    for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
+        if (strcmp(tag, wanted) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hm_check_tags_have_new_invalid(const struct hm_label *tags, uint32_t count,
+                                    const struct hm_label *tolerated, uint32_t tolerated_count,
+                                    struct hm_buf *why)
+{
+    char tag[HM_TAG_BYTES_MAX + 1];
+    for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
+        if (hm_check_tag_is_invalid(tag) && !has_tag(tolerated, tolerated_count, tag)) {
+            hm_buf_printf(why,
+                          "the tag '%s' is not a valid health check. Use a form such as "
+                          "check=/health, check=https:8443/health, "
+                          "check=tcp or hivemind.check=grpc, or remove the tag",
+                          tag);
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *hm_check_tcp_warning(uint32_t port)
 {
     enum { MYSQL_PORT = 3306 };

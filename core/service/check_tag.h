@@ -58,3 +58,10 @@ bool hm_check_tag_has_prefix(const char *tag);
 HM_MUST_USE bool hm_check_tag_read(const char *tag, struct hm_check_tag *out);
 /* Appends the complete tag. */
 void hm_check_tag_write(const struct hm_check_tag *check, struct hm_buf *out);
+/* Returns true if a complete tag begins like a check, but is not a valid check. */
+[[nodiscard]] bool hm_check_tag_is_invalid(const char *tag);
+/* Returns true if `tags` has an invalid check that `tolerated` lacks. Then appends an error message
+ * to `why`. Earlier releases ignored such tags, so an instance that has one may be renewed. */
+[[nodiscard]] bool hm_check_tags_have_new_invalid(const struct hm_label *tags, uint32_t count,
+                                                  const struct hm_label *tolerated,
+                                                  uint32_t tolerated_count, struct hm_buf *why);

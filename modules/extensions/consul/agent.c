@@ -82,6 +82,13 @@ static void replace_service(struct hm_http_call *call, const struct hm_message *
         hm_consul_ignore_refused_sites(call);
     }
     if (is_found && !is_same_instance(before.instance, read)) {
+        /* The host refuses this, too, but only after the replaced instance was withdrawn. */
+        HM_LOCAL(hm_buf, why);
+        if (hm_check_tags_have_new_invalid(read->announce.tags, read->announce.tags_count, nullptr,
+                                           0, &why)) {
+            hm_http_refuse(call, 400, "%s", hm_buf_text(&why));
+            return;
+        }
         hm_consul_add_step(call, hm_consul_step(before.instance, HM_WITHDRAW));
     }
     hm_consul_register(call, read);

@@ -112,12 +112,26 @@ static void end_crashes(struct hm_host_services *services, const struct hm_servi
     }
 }
 
+/* Returns true, with a message in `why`, if the service has an invalid check tag that the
+ * instance does not have yet. */
+static bool has_new_invalid_check(const struct hm_host *host, const struct hm_service *service,
+                                  struct hm_buf *why)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_host_service *own = hm_host_services_find(&host->settings.services, service);
+    const struct hm_service *before =
+        own ? &own->service : hm_host_find_unrestored(host, service, &arena);
+    return hm_check_tags_have_new_invalid(service->tags, service->tags_count,
+                                          before ? before->tags : nullptr,
+                                          before ? before->tags_count : 0, why);
+}
+
 struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_service *service,
                                          bool is_privileged, enum hm_status *status,
                                          struct hm_buf *why)
 {
     struct hm_host_services *services = &host->settings.services;
-    if (!hm_host_service_is_valid(service, why)) {
+    if (!hm_host_service_is_valid(service, why) || has_new_invalid_check(host, service, why)) {
         *status = HM_BAD_ARGUMENT;
         return NULL;
     }

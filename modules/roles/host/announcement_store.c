@@ -153,6 +153,23 @@ void hm_host_load_temporary(struct hm_host *host)
     }
 }
 
+const struct hm_service *hm_host_find_unrestored(const struct hm_host *host,
+                                                 const struct hm_service *like,
+                                                 struct hm_arena *arena)
+{
+    struct hm_message message;
+    if (!host->undecided ||
+        hm_message_decode_only(hm_buf_view(&host->temporary), HM_MSG_node_temporary, arena,
+                               &message) != HM_OK) {
+        return nullptr;
+    }
+    const struct hm_temporary_service *found =
+        HM_FIND(message.node_temporary.services, message.node_temporary.services_count, saved,
+                saved->service.port == like->port &&
+                    hm_name_equal_nocase(&saved->service.name, &like->name));
+    return found ? &found->service : nullptr;
+}
+
 void hm_host_restore_temporary(struct hm_host *host, uint64_t joined)
 {
     HM_LOCAL(hm_arena, arena);

@@ -100,6 +100,11 @@ bool hm_host_restore_check_states(struct hm_host *host);
 void hm_host_save_temporary(struct hm_host *host);
 void hm_host_load_temporary(struct hm_host *host);
 void hm_host_restore_temporary(struct hm_host *host, uint64_t joined);
+/* Returns the saved announcement with a TTL that has the name and port of `like`, while
+ * hm_host_restore_check_states has yet to restore it. The result is in `arena`; NULL: none. */
+const struct hm_service *hm_host_find_unrestored(const struct hm_host *host,
+                                                 const struct hm_service *like,
+                                                 struct hm_arena *arena);
 /* Loads the persisted drain state, which can include services that are not announced yet. */
 void hm_host_load_drains(struct hm_host *host);
 /* Clears the drain state of ports that the service no longer uses. A container engine may later

@@ -200,7 +200,7 @@ static void check_host(const struct hm_conf_node *, const struct hm_conf_node *r
 static void read_settings(const struct hm_conf_node *root, struct hm_host *host)
 {
     struct hm_host_settings *out = &host->settings;
-    struct hm_conf_errors errors = {0};
+    struct hm_conf_errors errors = {.starting = true};
     hm_host_settings_read(root, out, &errors);
     HM_ASSERT(errors.count == 0);
     const struct hm_address *other = HM_FIND(out->addresses, out->addresses_count, one,
@@ -565,6 +565,37 @@ static void report_removed_tags(const struct hm_host *host)
     }
 }
 
+static void report_invalid_checks(const struct hm_host *host)
+{
+    HM_EACH(host->settings.services.items, host->settings.services.count, own) {
+        const struct hm_service *service = &(*own)->service;
+        char tag[HM_TAG_BYTES_MAX + 1];
+        bool is_invalid = false;
+        for (uint32_t at = 0;
+             !is_invalid && hm_tags_next(service->tags, service->tags_count, &at, tag);) {
+            is_invalid = hm_check_tag_is_invalid(tag) && !hm_lost_check_is_marker(tag);
+        }
+        if (!is_invalid) {
+            continue;
+        }
+        HM_LOCAL(hm_buf, key);
+        hm_buf_printf(&key, HM_STATUS_FIELD_FAILING "check tag of %s:%u", service->name.text,
+                      service->port);
+        if ((*own)->config_origin) {
+            hm_module_status_field(host->ctx, hm_buf_text(&key),
+                                   "the tag '%s' in %s is not a valid health check, and is "
+                                   "ignored; # remove the tag, and use the key `check`",
+                                   tag, (*own)->config_origin);
+        } else {
+            hm_module_status_field(
+                host->ctx, hm_buf_text(&key),
+                "the tag '%s' is not a valid health check, and is ignored; # register the service "
+                "with a tag such as check=/health, or without the tag",
+                tag);
+        }
+    }
+}
+
 static void report_lost_checks(const struct hm_host *host)
 {
     HM_EACH(host->settings.services.items, host->settings.services.count, own) {
@@ -638,6 +669,7 @@ static void report_status(struct hm_module_ctx *ctx)
         host->extension->status(host);
     }
     report_removed_tags(host);
+    report_invalid_checks(host);
     report_lost_checks(host);
     report_name_list(host);
     report_refusals(host);

@@ -98,6 +98,22 @@ static void read_site_settings(const struct hm_conf_node *node, struct hm_servic
     }
 }
 
+/* Earlier releases ignored an invalid check tag, so the node must still start with one. */
+static void validate_check_tags(const struct hm_conf_node *node, struct hm_conf_errors *errors)
+{
+    if (hm_conf_is_starting(errors)) {
+        return;
+    }
+    for (const struct hm_conf_node *item = hm_conf_first(node, "tags"); item; item = item->next) {
+        if (hm_check_tag_is_invalid(item->text)) {
+            hm_conf_error(errors, &item->origin,
+                          "tags: the tag %s is not a valid health check. Remove the tag, and use "
+                          "the key `check`",
+                          HM_QUOTED(item->text));
+        }
+    }
+}
+
 static void read_vhosts(const struct hm_conf_node *node, struct hm_domain *out, uint32_t capacity,
                         uint32_t *count, struct hm_conf_errors *errors)
 {
@@ -142,6 +158,7 @@ static void read_service(const struct hm_conf_node *node, struct hm_host_service
         tags[service.tags_count++].name = hm_name_of(config_origin);
     }
     read_tags(node, tags, &service.tags_count, errors);
+    validate_check_tags(node, errors);
     read_site_settings(node, &service, errors);
     bool has_configured_check = plan.every_ms && !plan.listens;
     if (has_configured_check && hm_service_has_tag_check(&service) &&

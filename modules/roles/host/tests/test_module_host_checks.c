@@ -159,8 +159,10 @@ TEST(an_announcement_has_a_check)
     } rows[] = {{"check=none", "web:80"},
                 {"check=tcp", "web:80 ?"},
                 {"check=/up", "web:80 ?"},
-                {"check=rm -rf", "web:80"}};
-    for (size_t i = 0; i < 4; i++) {
+                {"check=rm -rf", ""},
+                {"check=http://shop.example/health", ""},
+                {"hivemind.check=tcp", ""}};
+    for (size_t i = 0; i < HM_COUNT(rows); i++) {
         struct hm_module_ctx ctx;
         struct hm_label tag = {hm_name_of(rows[i].tag)};
         start(&ctx, NEEDED);
@@ -169,6 +171,8 @@ TEST(an_announcement_has_a_check)
             .announce = {.service = hm_name_of("web"), .port = 80, .tags = &tag, .tags_count = 1}};
         assert_int_equal(fixture_request(&ctx, NULL, &message), HM_OK);
         expect_services(&ctx, rows[i].served);
+        assert_true(*rows[i].served ||
+                    strstr(fixture_text(&ctx.answer), "not a valid health check"));
         fixture_fini(&ctx);
     }
 }
@@ -775,5 +779,51 @@ TEST(a_refusal_is_published_from_feature_level_13)
     ctx.feature = HM_FEATURE_3_0;
     run_connections_for(&ctx, 400);
     expect_services(&ctx, "a:1 r, b:1, c:1");
+    fixture_fini(&ctx);
+}
+
+/* The previous release has saved the announcement, and the application renews it. */
+TEST(an_instance_keeps_an_invalid_check_tag_from_before_an_upgrade)
+{
+    struct hm_label tag = {hm_name_of("check=health")};
+    struct hm_temporary_service saved = {
+        {.name = hm_name_of("web"), .port = 1, .weight = 100, .tags = &tag, .tags_count = 1}, 30};
+    const struct hm_message renewal = HM_MSG(announce, .service = hm_name_of("web"), .port = 1,
+                                             .ttl_s = 30, .tags = &tag, .tags_count = 1);
+    struct hm_module_ctx ctx;
+    fixture_init(&ctx, &hm_host_module, true);
+    hm_message_encode(&ctx.temporary, &HM_MSG(node_temporary, .joined = 7, .services = &saved,
+                                              .services_count = 1));
+    assert_int_equal(fixture_start(&ctx, NEEDED, &(struct hm_buf){0}), HM_OK);
+    for (int i = 0; i < 2; i++) { /* before and after the node has joined */
+        assert_int_equal(fixture_request(&ctx, nullptr, &renewal), HM_OK);
+        assert_non_null(strstr(fixture_text(&ctx.answer), "report "));
+        ctx.joined = 7;
+        run_connections_for(&ctx, 100);
+    }
+    ctx.module->status(&ctx);
+    assert_non_null(
+        strstr(fixture_text(&ctx.details), "failing check tag of web:1=the tag 'check=health'"));
+    tag.name = hm_name_of("check=status");
+    assert_int_equal(fixture_request(&ctx, nullptr, &renewal), HM_OK);
+    assert_non_null(strstr(fixture_text(&ctx.answer), "not a valid health check"));
+    fixture_fini(&ctx);
+}
+
+TEST(an_invalid_check_tag_in_the_configuration_does_not_prevent_the_start)
+{
+    struct hm_module_ctx ctx;
+    fixture_init(&ctx, &hm_host_module, false);
+    const struct hm_conf_node *root =
+        fixture_conf(&ctx, NEEDED "services: [{name: web, port: 1, tags: [check=health]}]\n");
+    HM_AUTO(hm_conf_errors_fini) struct hm_conf_errors errors = {.starting = true};
+    ctx.module->check(nullptr, root, &errors);
+    assert_int_equal(errors.count, 0);
+    assert_int_equal(ctx.module->init(&ctx, nullptr, root, &(struct hm_buf){0}), HM_OK);
+    ctx.module->status(&ctx);
+    assert_non_null(strstr(fixture_text(&ctx.details), "the tag 'check=health' in a.yaml:3"));
+    errors.starting = false;
+    ctx.module->check(nullptr, root, &errors);
+    assert_int_equal(errors.count, 1);
     fixture_fini(&ctx);
 }
