@@ -585,7 +585,9 @@ static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_for
         struct hm_name host = label_at(name, 0);
         exists = collect_host(build, forward, &host);
     }
-    (void)hm_dns_targets_select(targets, config->settings.none_healthy_nodata);
+    /* As in Consul, a name never fails open: a failing instance may be a former primary. */
+    bool is_consul_name = !is_srv_name(forward, name);
+    (void)hm_dns_targets_select(targets, is_consul_name || config->settings.none_healthy_nodata);
     if (exists && !srv_alone) {
         count = hm_dns_targets_address_sets(
             targets, &config->settings, service > 0 ? HM_DNS_HOLDER_SERVICE : HM_DNS_HOLDER_HOST,

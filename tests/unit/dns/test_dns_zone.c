@@ -728,8 +728,14 @@ TEST(test_consul_compatible_names_resolve)
     world.instances[0].unhealthy = true;
     change_service(&world, "web");
     expect(&world, "web.service.consul", LDNS_RR_TYPE_A, "10.0.0.2");
+    expect(&world, "v1.web.service.consul", LDNS_RR_TYPE_A, "NODATA");
     expect(&world, "v2.web.service.consul", LDNS_RR_TYPE_A, "NXDOMAIN");
     expect(&world, "v3.web.service.consul", LDNS_RR_TYPE_A, "10.0.0.2");
+    world.instances[1].unhealthy = true;
+    change_service(&world, "web");
+    expect(&world, "web.service.consul", LDNS_RR_TYPE_A, "NODATA");
+    expect(&world, "_web._tcp.service.consul", LDNS_RR_TYPE_SRV, "NODATA");
+    expect(&world, "web.consul", LDNS_RR_TYPE_A, "10.0.0.1,10.0.0.2"); /* fails open */
     world.instances[0].service = NULL;
     world.hosts[0].name = NULL;
     change_service(&world, "web");

@@ -1,7 +1,10 @@
 """Tests the protocols and targets of the checks of the Consul-compatible API."""
 
+import http.server
 import signal
+import socket
 import subprocess
+import threading
 
 import pytest
 
@@ -102,3 +105,48 @@ def test_stalled_instances_pass_if_they_are_the_majority_on_three_hosts():
         assert passing() == {80, 81, 82, 83}
         assert passing("&tag=pair") == {80}  # the majority, but on two hosts
         assert "but most instances are unresponsive" in node.cli("services", "db").stdout
+
+
+class RateLimitedHandler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_error(429)
+
+    def log_message(self, *_):
+        pass
+
+
+def test_rate_limits_refusing_ports_invalid_tags_and_check_output():
+    with Cluster() as cluster, http.server.HTTPServer(("127.0.0.1", 0), RateLimitedHandler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        node, api = start(cluster, tokens=True)
+        port, (closed, backup) = server.server_port, free_ports(2)
+
+        def register(**service):
+            return api.send("PUT", "/v1/agent/service/register", service)[0]
+
+        def passing(name):
+            return {one["Service"]["Port"] for one in api.get(f"/v1/health/service/{name}?passing")}
+
+        # Status 429 passes only a check of the Consul API.
+        assert register(Name="limited", Port=port, Check={"HTTP": f"http://127.0.0.1:{port}/", "Interval": "200ms"}) == 200
+        until("the check passes", lambda: passing("limited") == {port})
+        assert "HTTP status 429" in node.cli("announce", "native", str(port), "--check", "/").stderr
+
+        # A refused registration does not withdraw the instance that it would replace.
+        assert register(Name="limited", Port=closed, Tags=["check=health"]) == 400
+        assert passing("limited") == {port}
+
+        # A refusing port is served beside a backup, but not beside a working instance.
+        assert "nothing listens" in node.cli("announce", "web", str(closed)).stderr
+        with socket.create_server(("127.0.0.1", backup)):
+            assert node.cli("announce", "web", str(backup), "--backup").returncode == 0
+            until("both instances are served", lambda: passing("web") == {closed, backup})
+            assert register(Name="web", ID="web-2", Port=port) == 200
+            until("the refusing port is omitted", lambda: passing("web") == {port, backup})
+        assert "refuses connections" in node.cli("services", "web").stdout
+        assert "--check none" in node.cli("doctor").stdout
+
+        assert register(Name="db", Port=port, Check={"TTL": "60s", "Status": "passing"}) == 200
+        assert api.send("PUT", "/v1/agent/check/update/service:db", {"Status": "critical", "Output": 'no database "shop"'})[0] == 200
+        until("the output is one value of the log line", lambda: node.logged(r'reason="no database \"shop\""'))
+        server.shutdown()

@@ -227,7 +227,8 @@ static bool matches_plan(const struct hm_check *check, const struct hm_check_pla
     bool same_kind = own->listens == plan->listens && own->udp_only == plan->udp_only &&
                      own->reported == plan->reported && is_same_text(own->command, plan->command);
     bool same_http = is_same_text(own->path, plan->path) && is_same_text(own->host, plan->host) &&
-                     own->status == plan->status && own->tls == plan->tls;
+                     own->status == plan->status &&
+                     own->accepts_rate_limit == plan->accepts_rate_limit && own->tls == plan->tls;
     bool same_grpc = is_same_text(own->grpc_service, plan->grpc_service);
     bool same_timing = own->every_ms == plan->every_ms && own->timeout_ms == plan->timeout_ms &&
                        own->gone_ms == plan->gone_ms;

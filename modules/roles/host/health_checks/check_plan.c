@@ -52,6 +52,13 @@ static struct hm_check_plan default_plan(void)
         .listens = true, .every_ms = 350, .timeout_ms = 300, .fall = 4, .rise = 1};
 }
 
+/* Returns true for a probe that the Consul API has registered. Only that API sets `fall`, and it
+ * has always done so. A new field would make earlier releases ignore the check. */
+static bool is_from_consul(const struct hm_check_tag *check)
+{
+    return check->fall > 0;
+}
+
 static struct hm_check_plan plan_of_tag(const struct hm_check_tag *tag, const char *host)
 {
     bool reported = tag->kind == HM_CHECK_REPORTED;
@@ -71,6 +78,7 @@ static struct hm_check_plan plan_of_tag(const struct hm_check_tag *tag, const ch
         .tls = tag->kind == HM_CHECK_HTTPS || tag->tls,
         .host = *tag->path || is_grpc || tag->tls ? host : NULL,
         .id = *tag->id ? tag->id : NULL,
+        .accepts_rate_limit = is_from_consul(tag),
         .every_ms = tag->every_ms ? hm_max(tag->every_ms, 100) : every_ms,
         .timeout_ms = tag->timeout_ms ? tag->timeout_ms : 1000,
         .gone_ms = tag->gone_ms,

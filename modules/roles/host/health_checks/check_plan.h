@@ -21,9 +21,10 @@ struct hm_check_plan {
     const char *path;           /* path of an HTTP request; NULL: not an HTTP check */
     /* Name of the service in a gRPC health request; empty: the server; NULL: not a gRPC check. */
     const char *grpc_service;
-    bool tls;         /* HTTPS instead of HTTP */
-    const char *host; /* Host or :authority of the request; NULL: the address */
-    uint32_t status;  /* expected HTTP status; 0: any of 2xx and 3xx */
+    bool tls;                /* HTTPS instead of HTTP */
+    const char *host;        /* Host or :authority of the request; NULL: the address */
+    uint32_t status;         /* expected HTTP status; 0: any of 2xx and 3xx */
+    bool accepts_rate_limit; /* status 429 passes, too */
     uint32_t every_ms;
     uint32_t timeout_ms;
     uint32_t fall; /* consecutive failures after which a healthy service counts as failing */

@@ -14,15 +14,18 @@
 
 #define READ_BYTES HM_TLS_RECORD_BYTES
 
+static constexpr uint16_t TOO_MANY_REQUESTS = 429;
+
 struct hm_probe {
     const struct hm_module_io *io;
     struct hm_module_watch *watch;
     int fd; /* -1: the connection is closed */
     bool connected;
-    bool is_refused;                 /* outlasts the connection */
-    struct hm_grpc_call *grpc;       /* NULL: not a gRPC probe */
-    struct hm_tls *tls;              /* NULL: plain HTTP or TCP */
-    uint32_t status;                 /* expected HTTP status; 0: any of 2xx and 3xx */
+    bool is_refused;           /* outlasts the connection */
+    struct hm_grpc_call *grpc; /* NULL: not a gRPC probe */
+    struct hm_tls *tls;        /* NULL: plain HTTP or TCP */
+    uint32_t status;           /* expected HTTP status; 0: any of 2xx and 3xx */
+    bool accepts_rate_limit;
     char host[HM_TAG_BYTES_MAX + 1]; /* the Host header of an HTTP probe */
     /* Empty for a TCP probe. A gRPC probe appends its responses to the server's frames. */
     struct hm_buf request;
@@ -102,7 +105,8 @@ static void continue_http_body(struct hm_probe *probe)
 {
     size_t body_bytes = probe->received - probe->answer.bytes;
     size_t required_bytes = hm_http_required_body_bytes(&probe->answer);
-    bool passes = hm_http_passes(&probe->answer, probe->status);
+    bool passes = hm_http_passes(&probe->answer, probe->status) ||
+                  (probe->accepts_rate_limit && probe->answer.status == TOO_MANY_REQUESTS);
     if (!passes || body_bytes >= required_bytes) {
         report_http_status(probe, passes);
     }
@@ -304,8 +308,12 @@ struct hm_probe *hm_probe_start(const struct hm_module_io *io, const struct hm_a
         return NULL;
     }
     struct hm_probe *probe = hm_alloc(1, sizeof *probe);
-    *probe =
-        (struct hm_probe){.io = io, .fd = fd, .status = plan->status, .done = done, .user = user};
+    *probe = (struct hm_probe){.io = io,
+                               .fd = fd,
+                               .status = plan->status,
+                               .accepts_rate_limit = plan->accepts_rate_limit,
+                               .done = done,
+                               .user = user};
     if (!prepare_request(probe, addr, plan, why)) {
         hm_probe_free(probe);
         return NULL;
