@@ -1,6 +1,7 @@
 service_sources = files(
   'availability.c',
   'availability_text.c',
+  'check_failure.c',
   'check_tag.c',
   'dropped_settings.c',
   'rule_tags.c',

@@ -121,10 +121,10 @@ static void get_events(struct hm_http_call *call, const struct hm_message *reply
         reading->hosts.control_sides = &call->api->control_sides;
         reading->events = json_array();
         reading->from = (uint64_t)hm_conf_integer(call->values, "from");
-        reading->next =
-            hm_conf_is_set(call->values, "service") || hm_conf_is_set(call->values, "host")
-                ? 0
-                : reading->from;
+        bool needs_history = hm_conf_is_set(call->values, "service") ||
+                             hm_conf_is_set(call->values, "host") ||
+                             hm_conf_flag(call->values, "compare");
+        reading->next = needs_history ? 0 : reading->from;
         reading->until = hm_now_ms() + (hm_ms)hm_conf_duration(call->values, "wait");
         reading->max_count = (size_t)hm_conf_integer(call->values, "max");
         hm_http_query(call, &HM_MSG(members_query, .all = true), 0);
@@ -153,7 +153,10 @@ static const struct hm_conf_key keys[] = {
     {"host", HM_CONF_LABEL, .absent = "all",
      .help = "return only events about this host or requested by this host"},
     {"service", HM_CONF_SERVICE, .absent = "all",
-     .help = "return only events about this service and its hosts"},
+     .help = "return only events that change this service or its instances"},
+    {"compare", HM_CONF_FLAG, .fallback = "false",
+     .help = "also read the events before `from`, so that each `summary` has only what has "
+             "changed; `host` and `service` imply this"},
     {"wait", HM_CONF_DURATION, .fallback = "0s", .max = WAIT_MS_MAX,
      .help = "how long to wait if no event is available yet"},
 };

@@ -9,18 +9,6 @@
 #include "core/state/view/members.h"
 
 #define PRINTED_RECORDS_MAX 8u /* maximum number of records shown per event */
-#define ID_DIGITS           8  /* enough to distinguish hosts; --format json has the complete id */
-
-static void put_host_name(const struct hm_event_hosts *hosts, struct hm_buf *out,
-                          const struct hm_id *id)
-{
-    const struct hm_name *name = hm_event_hosts_name(hosts, id);
-    if (name) {
-        hm_buf_append_text(out, name->text);
-    } else {
-        hm_buf_printf(out, "host %.*s (name no longer known)", ID_DIGITS, HM_ID_TEXT(id));
-    }
-}
 
 /* Appends a printed message, with the ids of hosts replaced by their names. */
 static void put_message(const struct hm_event_hosts *hosts, struct hm_buf *out,
@@ -50,29 +38,23 @@ static void put_member(struct hm_buf *out, const struct hm_member *member)
     hm_member_put_roles(member, '+', out);
 }
 
-static void put_service(struct hm_buf *out, const struct hm_service *service)
+/* Appends what the event changes on its host. `first` precedes the first change. */
+static void put_changes(const struct hm_event_hosts *hosts, const char *first, struct hm_buf *out)
 {
-    enum hm_instance_condition condition = hm_condition_of(service, false, false);
-    hm_buf_printf(out, " %s:%u", service->name.text, service->port);
-    if (service->checked || condition != HM_CONDITION_HEALTHY) {
-        hm_buf_printf(out, " (%s)", hm_condition_name(condition));
+    for (size_t i = 0; i < json_array_size(hosts->changes); i++) {
+        hm_buf_printf(out, "%s%s", i ? "; " : first,
+                      hm_json_text_at(json_array_get(hosts->changes, i), "text"));
     }
 }
 
-static void put_config(struct hm_buf *out, const struct hm_host_state *state)
+/* `without_changes` follows the host's name if no instance has changed. */
+static void put_host_event(const struct hm_event_hosts *hosts, const struct hm_id *id,
+                           const char *without_changes, struct hm_buf *out)
 {
-    HM_LOCAL(hm_arena, arena);
-    struct hm_message config;
-    hm_buf_printf(out, " version %llu.%llu serves", (unsigned long long)state->version.boot,
-                  (unsigned long long)state->version.seq);
-    if (hm_message_decode_only(state->config, HM_MSG_host_config, &arena, &config) == HM_OK) {
-        for (uint32_t i = 0; i < config.host_config.services_count; i++) {
-            hm_buf_append_text(out, i ? "," : "");
-            put_service(out, &config.host_config.services[i]);
-        }
-        if (config.host_config.services_count == 0) {
-            hm_buf_append_text(out, " nothing");
-        }
+    put_changes(hosts, "", out);
+    if (json_array_size(hosts->changes) == 0) {
+        hm_event_hosts_put_name(hosts, id, out);
+        hm_buf_append_text(out, without_changes);
     }
 }
 
@@ -243,7 +225,7 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
     }
     hm_buf_printf(out, "%s ", change->scope.text);
     if (!is_secret && hm_id_parse((const char *)change->key.data, change->key.size, &id)) {
-        put_host_name(hosts, out, &id);
+        hm_event_hosts_put_name(hosts, &id, out);
     } else {
         hm_buf_append(out, change->key.data, change->key.size);
     }
@@ -289,9 +271,8 @@ static void put_lite(const struct hm_event_hosts *hosts, struct hm_buf *out,
 {
     hm_buf_printf(out, "%s at %s registered through ", registration->lite.name.text,
                   HM_ADDR_TEXT(&registration->lite.addr));
-    put_host_name(hosts, out, &registration->lite.lease_holder);
-    hm_buf_append_text(out, ":");
-    put_config(out, &registration->state);
+    hm_event_hosts_put_name(hosts, &registration->lite.lease_holder, out);
+    put_changes(hosts, "; ", out);
 }
 
 static void put_user_event(struct hm_buf *out, const struct hm_user_event *event)
@@ -327,11 +308,10 @@ void hm_show_event_text(const struct hm_event_hosts *hosts, const struct hm_mess
         put_records(hosts, out, &body->records_changed);
         break;
     case HM_MSG_host_changed:
-        put_host_name(hosts, out, &body->host_changed.state.host);
-        put_config(out, &body->host_changed.state);
+        put_host_event(hosts, &body->host_changed.state.host, ": no instance has changed", out);
         break;
     case HM_MSG_host_removed:
-        put_host_name(hosts, out, &body->host_removed.host);
+        put_host_event(hosts, &body->host_removed.host, "", out);
         break;
     case HM_MSG_lite_kept:
         put_lite(hosts, out, &body->lite_kept);
@@ -339,6 +319,7 @@ void hm_show_event_text(const struct hm_event_hosts *hosts, const struct hm_mess
     case HM_MSG_lite_gone:
         hm_buf_printf(out, "%s %s", body->lite_gone.name.text,
                       body->lite_gone.expired ? "timed out" : "withdrew");
+        put_changes(hosts, "; ", out);
         break;
     case HM_MSG_user_event:
         put_user_event(out, &body->user_event);
@@ -479,6 +460,11 @@ json_t *hm_show_event(const struct hm_event_hosts *hosts, const struct hm_event 
     }
     json_object_set_new(object, "summary", hm_json_text(hm_buf_view(&summary)));
     json_object_set_new(object, "text", hm_json_text(hm_buf_view(&text)));
-    json_object_set_new(object, "details", make_details(hosts, body)); /* NULL sets nothing */
+    json_t *details = make_details(hosts, body);
+    if (hosts->changes) {
+        details = details ? details : json_object();
+        json_object_set(details, "changes", hosts->changes);
+    }
+    json_object_set_new(object, "details", details); /* NULL sets nothing */
     return object;
 }

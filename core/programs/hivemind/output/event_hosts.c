@@ -2,9 +2,14 @@
 
 #include "core/base/hash.h"
 #include "core/base/memory.h"
+#include "core/programs/hivemind/output/host_changes.h"
 #include "core/service/traffic_split.h"
 #include "core/state/view/members.h"
 #include "core/state/view/view.h"
+
+#include <strings.h>
+
+#define ID_DIGITS 8 /* enough to distinguish hosts; --format json has the complete id */
 
 static struct hm_event_host *find_host(const struct hm_event_hosts *hosts, const struct hm_id *id)
 {
@@ -54,6 +59,17 @@ const struct hm_name *hm_event_hosts_name(const struct hm_event_hosts *hosts,
     return host ? &host->name : NULL;
 }
 
+void hm_event_hosts_put_name(const struct hm_event_hosts *hosts, const struct hm_id *id,
+                             struct hm_buf *out)
+{
+    const struct hm_name *name = hm_event_hosts_name(hosts, id);
+    if (name) {
+        hm_buf_append_text(out, name->text);
+    } else {
+        hm_buf_printf(out, "host %.*s (name no longer known)", ID_DIGITS, HM_ID_TEXT(id));
+    }
+}
+
 /* The host that an event is about; zero: none. */
 static struct hm_id subject_of(const struct hm_message *body)
 {
@@ -100,35 +116,81 @@ static void add_concerned(struct hm_event_hosts *hosts, uint64_t service)
     }
 }
 
-/* Records a host's new services (none if `state` is NULL), and marks its old and new services as
- * affected. */
+/* Returns an empty configuration if the bytes are invalid. */
+static struct hm_host_config decode_config(struct hm_bytes bytes, struct hm_arena *arena)
+{
+    struct hm_message message;
+    if (hm_message_decode_only(bytes, HM_MSG_host_config, arena, &message) != HM_OK) {
+        return (struct hm_host_config){};
+    }
+    hm_message_make_plain(&message, arena);
+    return message.host_config;
+}
+
+static void add_changed_services(struct hm_event_hosts *hosts, const struct hm_host_config *config)
+{
+    for (size_t i = 0; i < json_array_size(hosts->changes); i++) {
+        const json_t *service = json_object_get(json_array_get(hosts->changes, i), "service");
+        if (service) {
+            add_concerned(hosts, hm_event_hosts_service(json_string_value(service)));
+            continue;
+        }
+        /* The addresses and tags of a host apply to all its instances. */
+        HM_EACH(config->services, config->services_count, one) {
+            add_concerned(hosts, hm_hash_name_nocase(&one->name));
+        }
+    }
+}
+
+/* Records a host's new services (none if `state` is NULL), and lists the differences. */
 static void learn_config(struct hm_event_hosts *hosts, const struct hm_id *id,
                          const struct hm_host_state *state)
 {
+    struct hm_event_host unnamed = {};
     struct hm_event_host *host = find_host(hosts, id);
+    host = host ? host : &unnamed;
     HM_LOCAL(hm_arena, arena);
-    struct hm_message config = {0};
-    if (state &&
-        hm_message_decode_only(state->config, HM_MSG_host_config, &arena, &config) != HM_OK) {
-        config = (struct hm_message){0};
-    }
-    const struct hm_host_config *now = &config.host_config;
-    if (!host || !host->is_known) {
+    HM_LOCAL(hm_buf, name);
+    const struct hm_bytes bytes = state ? state->config : (struct hm_bytes){};
+    const struct hm_host_config before = decode_config(host->config, &arena);
+    const struct hm_host_config after = decode_config(bytes, &arena);
+    hm_event_hosts_put_name(hosts, id, &name);
+    hosts->changes =
+        hm_host_changes_list(hm_buf_text(&name), host->is_known ? &before : nullptr,
+                             state ? &after : nullptr, host->departure ? host->departure : "");
+    if (!host->is_known) {
         add_concerned(hosts, 0);
     }
-    for (uint32_t i = 0; host && i < host->service_count; i++) {
-        add_concerned(hosts, host->services[i]);
-    }
-    for (uint32_t i = 0; i < now->services_count; i++) {
-        add_concerned(hosts, hm_hash_name_nocase(&now->services[i].name));
-    }
-    if (host) {
+    add_changed_services(hosts, &after);
+    if (host != &unnamed) {
+        hm_bytes_free(host->config);
+        host->config = hm_bytes_copy(bytes);
         host->is_known = true;
-        host->service_count = now->services_count;
-        host->services = hm_resize(host->services, host->service_count, sizeof *host->services);
-        for (uint32_t i = 0; i < now->services_count; i++) {
-            host->services[i] = hm_hash_name_nocase(&now->services[i].name);
-        }
+    }
+}
+
+static void learn_membership(struct hm_event_host *host, const struct hm_message *body)
+{
+    switch (body->kind) {
+    case HM_MSG_member_joined:
+    case HM_MSG_lite_kept:
+        host->is_known = true; /* the host is new, so no earlier event has added services */
+        host->departure = nullptr;
+        break;
+    case HM_MSG_member_failed:
+        host->departure = "the host has failed";
+        break;
+    case HM_MSG_member_stopped:
+        host->departure = "the host was shut down";
+        break;
+    case HM_MSG_member_left:
+        host->departure = "the host has left";
+        break;
+    case HM_MSG_lite_gone:
+        host->departure = body->lite_gone.expired ? "the lease has expired" : nullptr;
+        break;
+    default:
+        break;
     }
 }
 
@@ -155,10 +217,11 @@ void hm_event_hosts_learn(struct hm_event_hosts *hosts, const struct hm_message 
     struct hm_id id = subject_of(body);
     learn_name(hosts, body);
     struct hm_event_host *host = find_host(hosts, &id);
-    if (host && (body->kind == HM_MSG_member_joined || body->kind == HM_MSG_lite_kept)) {
-        /* The host is treated as new, so no earlier event has added services. */
-        host->is_known = true;
+    if (host) {
+        learn_membership(host, body);
     }
+    json_decref(hosts->changes);
+    hosts->changes = nullptr;
     hosts->concerned_count = 0;
     switch ((int)body->kind) {
     case HM_MSG_record_changed:
@@ -195,6 +258,12 @@ bool hm_event_hosts_wants(struct hm_event_hosts *hosts, const struct hm_event *e
 {
     struct hm_name name = hm_name_of(host ? host : "");
     hm_event_hosts_learn(hosts, body);
+    for (size_t i = json_array_size(hosts->changes); service && i > 0; i--) {
+        const json_t *other = json_object_get(json_array_get(hosts->changes, i - 1), "service");
+        if (other && strcasecmp(json_string_value(other), service) != 0) {
+            json_array_remove(hosts->changes, i - 1);
+        }
+    }
     const struct hm_name *subject = hm_event_hosts_subject(hosts, event, body);
     return (!service || hm_event_hosts_concerns(hosts, service)) &&
            (!host || (subject && hm_name_equal_nocase(subject, &name)));
@@ -202,7 +271,8 @@ bool hm_event_hosts_wants(struct hm_event_hosts *hosts, const struct hm_event *e
 
 void hm_event_hosts_fini(struct hm_event_hosts *hosts)
 {
-    HM_FREE_ALL(hosts->items, hosts->count, host, hm_free(host->services));
+    HM_FREE_ALL(hosts->items, hosts->count, host, hm_bytes_free(host->config));
+    json_decref(hosts->changes);
     hm_free(hosts->concerned);
     hm_index_fini(&hosts->by_id);
     *hosts = (struct hm_event_hosts){0};

@@ -1,16 +1,18 @@
-/* Resolves the host ids in events to names. The names come from earlier events, or from the
- * member list for hosts that joined before the oldest event. */
+/* What earlier events have said about each host: its name and its services. The member list
+ * supplies the names of hosts that joined before the oldest event. */
 #pragma once
 
 #include "core/base/hash_index.h"
 #include "core/state/view/scopes.h"
 
+#include <jansson.h>
+
 struct hm_event_host {
     struct hm_id id;
     struct hm_name name;
-    uint64_t *services; /* hashes of the names of its services, as known from events */
-    uint32_t service_count;
-    bool is_known; /* `services` is complete; otherwise older events may have added more */
+    struct hm_bytes config; /* owned; its latest host_config, or empty */
+    bool is_known;          /* false: the configuration is older than the events */
+    const char *departure;  /* static; why the host has left the cluster, or nullptr */
 };
 
 /* A zeroed struct is valid and empty. */
@@ -22,6 +24,8 @@ struct hm_event_hosts {
      * and is used if the host's previous services are unknown. */
     uint64_t *concerned;
     size_t concerned_count;
+    /* What the latest event changes on its host (host_changes.h); nullptr for other kinds. */
+    json_t *changes;
     /* Set by the caller: the modules that describe their records. NULL: there are none. */
     const struct hm_control_sides *control_sides;
 };
@@ -36,6 +40,9 @@ void hm_event_hosts_learn(struct hm_event_hosts *hosts, const struct hm_message 
 /* The name of a host; NULL: unknown. */
 const struct hm_name *hm_event_hosts_name(const struct hm_event_hosts *hosts,
                                           const struct hm_id *id);
+/* Appends the name of a host, or the beginning of its id. */
+void hm_event_hosts_put_name(const struct hm_event_hosts *hosts, const struct hm_id *id,
+                             struct hm_buf *out);
 /* The name of the host that an event is about, or else of the host that requested it. NULL:
  * unknown. */
 const struct hm_name *hm_event_hosts_subject(const struct hm_event_hosts *hosts,
@@ -46,7 +53,8 @@ uint64_t hm_event_hosts_service(const char *service);
 /* True if the latest event changes which hosts serve the service, or how. */
 bool hm_event_hosts_concerns(const struct hm_event_hosts *hosts, const char *service);
 /* Updates the hosts from an event, and returns true if the event passes both filters: it is
- * about or requested by `host`, and it affects `service`. A NULL filter matches everything. */
+ * about or requested by `host`, and it affects `service`. A NULL filter matches everything. Removes
+ * the other services from `changes`. */
 bool hm_event_hosts_wants(struct hm_event_hosts *hosts, const struct hm_event *event,
                           const struct hm_message *body, const char *host, const char *service);
 void hm_event_hosts_fini(struct hm_event_hosts *hosts);

@@ -63,7 +63,7 @@ def test_events_are_filtered_by_service_and_host():
             assert node.cli("withdraw", "web").returncode == 0
             assert node.cli("announce", "api", "8081").returncode == 0
             gone = web.read()["data"]
-            assert gone["kind"] == "host_changed" and "web" not in gone["summary"], gone
+            assert gone["kind"] == "host_changed" and gone["summary"].endswith("healthy -> withdrawn"), gone
             assert "api" in api.read()["data"]["summary"]
             page = Api(port).get(f"/events?service=web&from={gone['index']}")["events"]
             assert page == [gone], ("who reads page by page is told, too, though the host has web no more", page)

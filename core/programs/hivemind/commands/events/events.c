@@ -40,7 +40,7 @@ static const struct argp_option options[] = {
     {"since", 's', "TIME", 0,
      "Only events of the last 10m, 2h or 7d, or since a time such as 2026-01-31T18:00 (UTC)"},
     {"host", 'H', "NAME", 0, "Only events about this node or caused by it"},
-    {"service", 'S', "NAME", 0, "Only events about this service and its hosts"},
+    {"service", 'S', "NAME", 0, "Only changes of this service and its instances"},
     {"kind", 'K', "KIND,..", 0,
      "Only events of these kinds, such as member_failed or problem_started"},
     {"follow", 'f', NULL, 0, "Wait for new events and print them, until interrupted"},

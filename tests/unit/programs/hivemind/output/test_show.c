@@ -3,6 +3,8 @@
 #include "core/base/random.h"
 #include "core/programs/hivemind/output/request_builder.h"
 #include "core/programs/hivemind/output/show.h"
+#include "core/service/availability.h"
+#include "core/service/check_failure.h"
 #include "core/state/view/members.h"
 #include "tests/unit/test.h"
 
@@ -293,4 +295,71 @@ TEST(printed_json_equals_the_json_of_the_tree)
         }
     }
     assert_true(compared_count >= 400);
+}
+
+/* Learns the next configuration of the host m2, and checks the summary for `service`. */
+static void expect_change(struct hm_event_hosts *hosts, struct hm_service *services, uint32_t count,
+                          const char *service, const char *expected)
+{
+    HM_LOCAL(hm_buf, config);
+    HM_LOCAL(hm_buf, text);
+    hm_message_encode(&config, &HM_MSG(host_config, .services = services, .services_count = count));
+    const struct hm_message body =
+        HM_MSG(host_changed, .state = {.host = {{2}}, .config = hm_buf_view(&config)});
+    if (hm_event_hosts_wants(hosts, &(struct hm_event){}, &body, nullptr, service)) {
+        hm_show_event_text(hosts, &body, &text);
+    }
+    assert_string_equal(hm_buf_text(&text), expected);
+}
+
+TEST(an_event_of_a_host_says_what_has_changed)
+{
+    struct hm_service services[] = {
+        {.name = hm_name_of("shop"), .port = 1, .checked = true, .health = HM_HEALTH_PASSING},
+        {.name = hm_name_of("blog"), .port = 2, .weight = 1},
+    };
+    const struct hm_member member = {.id = {{2}}, .name = hm_name_of("m2")};
+    HM_LOCAL(hm_event_hosts, hosts);
+    hm_event_hosts_note(&hosts, &member.id, &member.name);
+    expect_change(&hosts, services, 1, nullptr, "shop:1 on m2: healthy");
+    expect_change(&hosts, services, 2, nullptr, "blog:2 on m2: new -> healthy");
+    expect_change(&hosts, services, 2, nullptr, "m2: no instance has changed");
+    services[1].weight = 5;
+    expect_change(&hosts, services, 2, "shop", "");
+    services[0].health = hm_check_failure_of_status(500);
+    services[1].draining = true;
+    expect_change(&hosts, services, 2, "SHOP",
+                  "shop:1 on m2: healthy -> failing (HTTP status 500)");
+    services[0].health = hm_check_failure_of_exit_code(2);
+    services[1].weight = 7;
+    expect_change(&hosts, services, 2, nullptr,
+                  "shop:1 on m2: failing (exit status 2); blog:2 on m2: weight 5 -> 7");
+    expect_change(&hosts, services + 1, 1, "shop", "shop:1 on m2: failing -> withdrawn");
+
+    HM_LOCAL(hm_buf, text);
+    const struct hm_message removed = HM_MSG(host_removed, .host = member.id);
+    hm_event_hosts_learn(&hosts, &HM_MSG(member_failed, .member = member));
+    hm_event_hosts_learn(&hosts, &removed);
+    hm_show_event_text(&hosts, &removed, &text);
+    assert_string_equal(hm_buf_text(&text),
+                        "blog:2 on m2: draining -> removed (the host has failed)");
+}
+
+TEST(every_cause_of_a_failure_is_failing_and_names_its_number)
+{
+    for (unsigned number = 0; number < 1000; number++) {
+        const uint8_t values[] = {hm_check_failure_of_status(number),
+                                  hm_check_failure_of_exit_code((int)number)};
+        for (size_t i = 0; i < HM_COUNT(values); i++) {
+            const struct hm_service service = {.checked = true, .health = values[i]};
+            HM_LOCAL(hm_buf, text);
+            HM_LOCAL(hm_buf, exact);
+            assert_int_equal(hm_condition_of(&service, false, false), HM_CONDITION_FAILING);
+            hm_check_failure_describe(&service, &text);
+            hm_buf_printf(&exact, "%s status %u", i ? "exit" : "HTTP", number);
+            if (values[i] != (i ? HM_FAILURE_COMMAND : HM_FAILURE_HTTP)) {
+                assert_string_equal(hm_buf_text(&text), hm_buf_text(&exact));
+            }
+        }
+    }
 }
