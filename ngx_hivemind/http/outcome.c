@@ -27,6 +27,14 @@ static bool is_known_service(const struct ngx_hivemind_peer *peer)
                                          ngx_http_hivemind_summarize_service(&peer->target).exists);
 }
 
+static struct hm_counter_slot *allocate_service_slot(const struct hm_name *service)
+{
+    struct hm_name name = hm_name_lower(service);
+    return hm_counter_table_allocate(&ngx_hivemind_counts->services,
+                                     hm_counter_key(hm_hash_name_nocase(service)), &name,
+                                     &(struct hm_addr){0}, ngx_current_msec);
+}
+
 static struct hm_counter_slot *find_service_slot(const struct ngx_hivemind_peer *peer)
 {
     struct hm_counter_table *table = &ngx_hivemind_counts->services;
@@ -36,12 +44,8 @@ static struct hm_counter_slot *find_service_slot(const struct ngx_hivemind_peer 
     if (slot) {
         return slot;
     }
-    if (!is_known_service(peer)) {
-        return &table->overflow_slot;
-    }
-    struct hm_name service = hm_name_lower(&peer->target.service);
-    return hm_counter_table_allocate(table, hm_counter_key(hash), &service, &(struct hm_addr){0},
-                                     ngx_current_msec);
+    return is_known_service(peer) ? allocate_service_slot(&peer->target.service)
+                                  : &table->overflow_slot;
 }
 
 /* Notes a request that could not connect to a working endpoint. Returns true if such requests have
@@ -301,6 +305,18 @@ ngx_int_t ngx_http_hivemind_refuse(ngx_http_request_t *r, enum ngx_hivemind_reas
         outcome->reason = reason;
     }
     return ngx_http_hivemind_get_reason_status(reason);
+}
+
+void ngx_http_hivemind_count_configuration_error(const struct hm_name *service)
+{
+    if (!ngx_hivemind_counts) {
+        return;
+    }
+    struct hm_counter_table *table = &ngx_hivemind_counts->services;
+    struct hm_counter_slot *slot =
+        hm_counter_table_find(table, hm_counter_key(hm_hash_name_nocase(service)));
+    hm_counter_slot_add(slot ? slot : allocate_service_slot(service),
+                        &(struct hm_traffic_counts){.requests = 1, .errors = 1}, ngx_current_msec);
 }
 
 /* ---- variables ---- */

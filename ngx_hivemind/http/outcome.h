@@ -52,6 +52,9 @@ void ngx_http_hivemind_note_response(const struct ngx_hivemind_peer *peer,
 bool ngx_http_hivemind_seems_hung(const struct ngx_hivemind_peer *peer);
 /* Records why a request is refused before it reaches an upstream, and returns the HTTP status. */
 ngx_int_t ngx_http_hivemind_refuse(ngx_http_request_t *r, enum ngx_hivemind_reason reason);
+/* Counts an error of a service for a request that nginx's own configuration has kept from every
+ * upstream. The name must come from the routing table. */
+void ngx_http_hivemind_count_configuration_error(const struct hm_name *service);
 
 /* The handlers of $hivemind_reason and $hivemind_service. If `error_page` has given a request
  * several outcomes, they describe the first outcome. */

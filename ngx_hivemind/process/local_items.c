@@ -169,13 +169,67 @@ static bool has_argument(const struct hm_nginx_directive *block, const char *nam
     return false;
 }
 
-/* Another server may be meant for one site without a login, and is therefore not reported. */
+static bool has_login_location(const struct hm_nginx_directive *server)
+{
+    return has_argument(server, "location", HM_NGINX_LOGIN_LOCATION);
+}
+
+/* Returns true if a `proxy_pass` URL names an upstream whose site depends on the request. */
+static bool names_sites_upstream(const struct hm_nginx_directive *http, const char *url)
+{
+    const char *name = strstr(url, "://");
+    if (name == nullptr) {
+        return false;
+    }
+    name += strlen("://");
+    const struct hm_bytes wanted = {(const uint8_t *)name, strcspn(name, "/$")};
+    for (const struct hm_nginx_directive *upstream = find_directive(http, "upstream"); upstream;
+         upstream = find_directive(upstream->next, "upstream")) {
+        const struct hm_nginx_directive *target = find_directive(upstream->children, "hivemind");
+        if (target && hm_text_is(wanted, upstream->words[1])) {
+            return strncmp(target->words[1], "vhost=$", strlen("vhost=$")) == 0;
+        }
+    }
+    return false;
+}
+
+static bool proxies_to_sites(const struct hm_nginx_directive *http,
+                             const struct hm_nginx_directive *block)
+{
+    const struct hm_nginx_directive *pass = find_directive(block->children, "proxy_pass");
+    if (pass && names_sites_upstream(http, pass->words[1])) {
+        return true;
+    }
+    EACH_DIRECTIVE(block->children, child) {
+        if (proxies_to_sites(http, child)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns true if a server receives names that it does not list. */
+static bool is_catch_all(const struct hm_nginx_directive *server)
+{
+    const struct hm_nginx_directive *names = find_directive(server->children, "server_name");
+    return !names || has_argument(server, "listen", "default_server") ||
+           HM_FIND(names->words, names->word_count, name,
+                   strchr(*name, '*') || strspn(*name, "_.~") > 0);
+}
+
+/* A server with fixed names may be meant for sites without a login. Such a server is only reported
+ * if no server can check a login. */
 static void note_missing_login_location(struct hm_buf *items, const struct hm_nginx_directive *http)
 {
+    bool checks_logins = false;
+    EACH_DIRECTIVE(http, server) {
+        checks_logins = checks_logins || has_login_location(server);
+    }
     EACH_DIRECTIVE(http, server) {
         bool serves_sites =
-            has_argument(server, "server_name", "hivemind.sites") || uses_snippet(server);
-        if (serves_sites && !has_argument(server, "location", HM_NGINX_LOGIN_LOCATION)) {
+            has_argument(server, "server_name", "hivemind.sites") || uses_snippet(server) ||
+            ((!checks_logins || is_catch_all(server)) && proxies_to_sites(http, server));
+        if (serves_sites && !has_login_location(server)) {
             hm_buf_printf(items, HM_LOCAL_CONFIG_NO_LOGIN " %s:%u", server->file, server->line);
             hm_utf8_make_plain(items->data, items->size);
             hm_buf_append_text(items, "\n");

@@ -178,6 +178,15 @@ static ngx_int_t report_failure(ngx_http_request_t *r,
     return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_FAILED);
 }
 
+/* A check that reaches an upstream counts for the login service. Any other check would fail all
+ * requests of the site unnoticed. */
+static void count_missing_location(const ngx_http_request_t *r, const struct hm_site *site)
+{
+    const struct hm_declared_route *route =
+        hm_site_find_route(&site->declaration, ngx_http_hivemind_get_path(r));
+    ngx_http_hivemind_count_configuration_error(hm_site_service_of(&site->declaration, route));
+}
+
 /* Returns NGX_OK, or the status for the client. */
 static ngx_int_t apply_answer(ngx_http_request_t *r,
                               const struct ngx_http_hivemind_login_check *check)
@@ -275,6 +284,9 @@ bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struc
     if (check && check->stage == NGX_HIVEMIND_CHECK_ENDED) {
         if (logins.is_by_suffix && is_refusal(read_verdict(check->upstream))) {
             ngx_http_hivemind_report_login_suffix(r, site);
+        }
+        if (!check->upstream && site->traits & HM_SITE_DECLARED) {
+            count_missing_location(r, site);
         }
         check->status = apply_answer(r, check);
         check->stage =

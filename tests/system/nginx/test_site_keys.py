@@ -340,10 +340,26 @@ def test_an_outage_of_the_login_service_is_reported():
 
 def test_a_server_without_the_login_location_returns_502():
     with Sites() as sites:
+        def list_unprepared():
+            return [one["what"].split()[0] for one in sites.control.json("doctor")["findings"] if one["check"] == "nginx-logins"]
+
+        def count_requests():
+            figures = sites.control.json("traffic", "wiki")
+            return figures["requests"], figures["errors"]
+
         proxy = start_services(sites)
-        proxy.reload_with({SITES: re.sub(r"location = /\.hivemind/login \{.*?\}", "", (proxy.dir / SITES).read_text(), flags=re.S)})
+        generated = (proxy.dir / SITES).read_text()
+        proxy.reload_with({SITES: re.sub(r"location = /\.hivemind/login \{.*?\}", "", generated, flags=re.S)})
         wiki = site(WIKI, "wiki", login=LOGIN)
         until("the login needs --force", lambda: "502 on h0-nginx" in try_apply(sites.control, wiki, options=["--dry-run"]).stderr)
         apply(sites.control, wiki, options=["--force"])
         assert [one.get(WIKI, **ALICE) for one in sites.proxies] == ["502", "200 wiki"] and len(take_requests("wiki")) == 1
-        assert [one["what"].split()[0] for one in sites.control.json("doctor")["findings"] if one["check"] == "nginx-logins"] == ["h0-nginx"]
+        assert list_unprepared() == ["h0-nginx"]
+        assert sites.proxies[1].get(WIKI) == "401"
+        until("only status 502 is an error", lambda: count_requests() == (2, 1))
+
+        # A server that was written by hand is only named if it can receive any site.
+        server = "server {{ listen unix:{}; server_name {}; location / {{ proxy_pass http://hivemind_sites; }} }}"
+        for name, expected in ("blog.corp.internal", []), ("*.corp.internal", ["h0-nginx"]):
+            proxy.reload_with({SITES: generated + server.format(proxy.dir / "own.sock", name)})
+            until(f"doctor names {expected}", lambda expected=expected: list_unprepared() == expected)
