@@ -28,7 +28,7 @@ async function readEvents(from, before = Infinity) {
     const end = before < Infinity ? before : nodeIndex + 1;
     const isAppended = from > newestIndex;
     do {
-        const page = await get(`events?from=${from}&max=${EVENTS_PAGE}`);
+        const page = await get(`events?from=${from}&max=${EVENTS_PAGE}&compare=true`);
         page.events.filter(event => event.index < before).forEach(keepEvent);
         if (page.events.length === 0 || page.next <= from) break;
         from = page.next;

@@ -1,8 +1,7 @@
 /* Describes an event in a sentence. */
 
-/* What a host says of the port of a service, with its colour, and what the host does then. */
-const SERVING = {failing: ["bad", "failed the health check for"], closed: ["bad", "is not listening for"], withdrawn: ["rest", "deregistered"], draining: ["rest", "is draining"],
-    waiting: ["rest", "is waiting for the first health check of"], healthy: ["ok", "serves"]};
+/* The mark of an instance's new state. An event gets the first mark that one of its changes has. */
+const CHANGE_MARKS = [["failing", "bad"], ["closed", "bad"], ["healthy", "ok"]];
 
 /* Describes the records that an operator has requested, by scope. The other records are the cluster's bookkeeping. */
 const RECORDS = new Map([
@@ -23,11 +22,10 @@ const RECORDS = new Map([
  * the host, and learns from this one. */
 function describeEvent({kind, host, summary = "", details = {}}, known) {
     if (details.services) {
-        const before = known.ports;
+        const changes = details.changes || [];
+        const [, state = "rest"] = CHANGE_MARKS.find(([to]) => changes.some(change => change.to === to)) || [];
         known.ports = new Map(Object.entries(details.services));
-        const changed = [...[...known.ports].filter(([port, state]) => before.get(port) !== state), ...[...before.keys()].filter(port => !known.ports.has(port)).map(port => [port, "withdrawn"])];
-        const words = Object.keys(SERVING).filter(word => changed.some(one => one[1] === word));
-        return words.length ? [SERVING[words[0]][0], `${host} ${words.map(word => `${SERVING[word][1]} ${changed.filter(one => one[1] === word).map(one => one[0]).join(", ")}`).join("; ")}`] : null;
+        return changes.length ? [state, changes.map(change => change.text).join("; ")] : null;
     }
     if (details.roles) {
         const same = known.addr === details.addr && known.roles.join("+") === details.roles.join("+");

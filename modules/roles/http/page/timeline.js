@@ -15,7 +15,14 @@ function describeNewEvents() {
     }
 }
 
-const eventText = (host, text) => host && text.startsWith(host) ? [link("member", host), prose(text.slice(host.length))] : [prose(text)];
+/* Links the host, which either begins the sentence or follows an instance. */
+function eventText(host, text) {
+    if (host && text.includes(` on ${host}: `)) {
+        const start = text.indexOf(` on ${host}: `) + " on ".length;
+        return [prose(text.slice(0, start)), link("member", host), prose(text.slice(start + host.length))];
+    }
+    return host && text.startsWith(host) ? [link("member", host), prose(text.slice(host.length))] : [prose(text)];
+}
 
 /* Does the other event tell all of this one? An nginx comes and goes with its machine, and who uses a token is written twice. */
 function isBeside(event, other) {

@@ -94,7 +94,10 @@ class Mock(http.server.ThreadingHTTPServer):
                 state = {"passing": "healthy", "unknown": "waiting", "failing": "failing"}[one["health"]]
                 is_draining = one["reason"] == "draining" and state != "failing"
                 states[f"{one['service']}:{one['addr'].rsplit(':', 1)[1]}"] = "draining" if is_draining else state
-        self.happen("host_changed", host, f"{host} has the services {', '.join(states)}", ago_s, details={"services": states})
+        before = next((one["details"]["services"] for one in reversed(self.events) if (one["kind"], one["host"]) == ("host_changed", host)), {})
+        changes = [{"to": state, "text": f"{instance} on {host}: {before.get(instance, 'new')} -> {state}"}
+                   for instance, state in states.items() if before.get(instance) != state]
+        self.happen("host_changed", host, f"{host} has the services {', '.join(states)}", ago_s, details={"services": states, "changes": changes})
 
     def change_record(self, host, scope, key, ago_s=0.0, **facts):
         """The summary deliberately differs from that of a real node, because the page must not parse it."""

@@ -171,7 +171,7 @@ def test_an_operator_can_diagnose_a_failure_by_keyboard(node, browser):
     browser.call("Input.insertText", text="worker-2")
     browser.until("$('members-count').innerText == '1 of 26'")
     assert browser.text("#services-list").startswith("worker"), browser.text("#services-list")
-    assert "worker-2 is draining worker:7000" in browser.text("#timeline"), browser.text("#timeline")
+    assert "worker:7000 on worker-2: healthy -> draining" in browser.text("#timeline"), browser.text("#timeline")
     search(browser, "why web?")
     for part in "web.corp.internal → 10.0.1.11, 10.0.1.12, 10.0.1.14", "web-3 10.0.1.13:8080 is not returned: failing its health check":
         wait_for_text(browser, "why", part)
@@ -691,7 +691,7 @@ def test_the_page_works_with_a_real_node():
         browser.until("/sick is down[^]*waiting for its health check to pass .*refused/.test($('problems').innerText)")
         browser.until("$('timeline').innerText.includes('web:8080')")
         assert node.cli("dns add", "corp.internal", "*.dev", "1m", "CNAME", "web").returncode == 0
-        for sentence in ("The cluster was bootstrapped", "node-1 joined (address 127.0.0.1; roles: ", "node-1 serves web:8080",
+        for sentence in ("The cluster was bootstrapped", "node-1 joined (address 127.0.0.1; roles: ", "web:8080 on node-1: new -> healthy",
                          "virtual host shop.corp.internal assigned to service web", "in zone corp.internal has CNAME"):
             browser.until(f"$('timeline').innerText.includes({json.dumps(sentence)})")
         for name, why in {"web.corp.internal": "The name belongs to service web", "x.dev.corp.internal": "static records of *.dev.corp.internal",

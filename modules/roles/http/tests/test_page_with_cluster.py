@@ -153,6 +153,39 @@ def test_a_failing_check_is_shown_with_its_result(shop, browser):
     assert "ledger" in browser.text("#verdict")
     shop.backends["web-1", 8090].statuses = itertools.repeat(200)
 
+    # The log keeps the cause after the recovery, also for a page that is opened later.
+    until("the log has the recovery", lambda: "on web-1: failing -> healthy" in shop.cli("control-1", "events", "--service", "ledger").stdout)
+    change = "ledger:8090 on web-1: healthy -> failing (HTTP status 500)"
+    printed = shop.cli("control-1", "events", "--service", "ledger").stdout
+    assert f"host_changed    {change}\n" in printed and "web:8080" not in printed, printed
+    open_page(browser, shop.url)
+    wait_for_text(browser, "timeline", change)
+
+
+def test_a_login_works_and_its_missing_location_is_an_error(browser):
+    with running_demo() as cluster:
+        for service, port, statuses in ("wiki", 8081, [200]), ("sso", 8082, [401]):
+            cluster.start_backend("web-1", port, statuses)
+            cluster.cli("web-1", "announce", service, port)
+        (cluster.dir / "sites.yaml").write_text("sites: [{name: wiki.demo.test, service: wiki, allow: any, login: {service: sso, path: /}}]")
+        cluster.cli("control-1", "site", "apply", cluster.dir / "sites.yaml")
+
+        def request_page():
+            return demo.http_get(cluster.net + "21", "/", "wiki.demo.test")[0]
+
+        until("a stranger is refused", lambda: request_page() == 401)
+        cluster.backends["web-1", 8082].statuses = itertools.repeat(200)
+        assert request_page() == 200
+
+        config = cluster.dir / "nginx.conf"
+        config.write_text(config.read_text().replace("location = /.hivemind/login", "location = /unused"))
+        cluster.nginx.send_signal(signal.SIGHUP)
+        until("nginx has reloaded", lambda: request_page() == 502)
+        until("doctor names the location", lambda: "has no `location = /.hivemind/login`" in cluster.cli("control-1", "doctor", check=False).stdout)
+        open_page(browser, cluster.url)
+        until("the page reports the errors", lambda: [request_page() for _ in range(10)] and "wiki" in browser.text("#problems"))
+        assert not browser.run(HAS_GREEN_ICON)
+
 
 def test_a_lookup_shows_the_answer_of_the_dns_servers(shop, browser):
     reverse = ".".join(reversed(f"{shop.net}31".split("."))) + ".in-addr.arpa"
