@@ -1,6 +1,7 @@
 #include "core/service/check_failure.h"
 
 #include "core/service/availability_text.h"
+#include "core/service/refusing_port.h"
 
 /* The first statuses of the classes 2xx to 5xx, and then the first exit codes, have a value each.
  */
@@ -59,5 +60,7 @@ void hm_check_failure_describe(const struct hm_service *service, struct hm_buf *
         describe_value(service->health, out);
     } else if (condition == HM_CONDITION_CLOSED) {
         hm_buf_append_text(out, hm_condition_text(condition));
+    } else if (condition == HM_CONDITION_HEALTHY && hm_service_refuses(service)) {
+        hm_buf_append_text(out, "its port refuses connections");
     }
 }

@@ -18,6 +18,6 @@ enum : uint8_t {
 /* Return the value for an unexpected HTTP status, and for the exit code of a check command. */
 uint8_t hm_check_failure_of_status(unsigned status);
 uint8_t hm_check_failure_of_exit_code(int code);
-/* Appends why a service is not healthy, such as "HTTP status 500". Appends nothing if the service
- * is healthy or drained, or if its host has published no cause. */
+/* Appends what is wrong with a service, such as "HTTP status 500". Appends nothing if the service
+ * works or is drained, or if its host has published no cause. */
 void hm_check_failure_describe(const struct hm_service *service, struct hm_buf *out);

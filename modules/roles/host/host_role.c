@@ -89,8 +89,8 @@ static struct hm_service describe_service(const struct hm_host *host,
     if (service.health == HM_HEALTH_FAILING && hm_service_has_lost_check(&service)) {
         service.health = HM_HEALTH_UNKNOWN;
     }
-    if (service.health == HM_HEALTH_FAILING && hm_check_is_timed_out(own->check)) {
-        service.health = HM_HEALTH_TIMED_OUT;
+    if (service.health == HM_HEALTH_FAILING) {
+        service.health = hm_check_failure(own->check);
     }
     if (!service.checked && host->publishes_refusals && hm_check_refuses(own->check)) {
         service.health = HM_HEALTH_FAILING; /* see core/service/refusing_port.h */

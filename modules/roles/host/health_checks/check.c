@@ -1,6 +1,7 @@
 #include "modules/roles/host/health_checks/check.h"
 
 #include "core/io/os/interface_addresses.h"
+#include "core/service/check_failure.h"
 #include "core/service/check_tag.h"
 #include "modules/roles/host/health_checks/check_command.h"
 #include "modules/roles/host/health_checks/port_scanner.h"
@@ -53,7 +54,8 @@ struct hm_check {
     bool awaits_pass;        /* hm_check_wait was called, and the check has not passed since */
     bool refuses;            /* see hm_check_refuses */
     bool is_starting;        /* see hm_check_assume_starting */
-    bool is_timed_out;       /* see hm_check_is_timed_out */
+    bool is_timed_out;       /* see hm_check_failure */
+    uint8_t failure;         /* see hm_check_failure; 0: unknown */
     bool has_error;          /* the last run that did not time out has failed */
     char why[320];           /* id and reason of the last failure; empty: none */
     hm_ms last_pass_at;      /* time of the last pass, or of creation */
@@ -253,6 +255,7 @@ void hm_check_inherit(struct hm_check *check, const struct hm_check *before)
                 check->reported = old->reported;
                 check->is_timed_out = old->is_timed_out;
                 check->is_starting = old->is_starting;
+                check->failure = old->failure;
                 check->has_error = old->has_error;
                 check->last_pass_at = old->last_pass_at;
                 memcpy(check->why, old->why, sizeof check->why);
@@ -282,9 +285,22 @@ bool hm_check_is_closed(const struct hm_check *check)
                      hm_check_is_closed(check->next_of_service));
 }
 
-bool hm_check_is_timed_out(const struct hm_check *check)
+static bool is_timed_out(const struct hm_check *check)
 {
-    return check && (check->is_timed_out || hm_check_is_timed_out(check->next_of_service));
+    return check && (check->is_timed_out || is_timed_out(check->next_of_service));
+}
+
+uint8_t hm_check_failure(const struct hm_check *check)
+{
+    if (is_timed_out(check)) {
+        return HM_HEALTH_TIMED_OUT;
+    }
+    for (; check; check = check->next_of_service) {
+        if (check->health == HM_HEALTH_FAILING && check->failure) {
+            return check->failure;
+        }
+    }
+    return HM_HEALTH_FAILING;
 }
 
 /* Returns the health after a reported failure. An application that reports its own failure gets
@@ -451,8 +467,9 @@ static void set_health(struct hm_check *check, enum hm_health health)
 
 /* Takes the result of a check into account. A service that is starting, or whose health is unknown,
  * needs a single pass, whatever `rise` says. */
-static void handle_result(struct hm_check *check, bool passed, const char *why)
+static void handle_result(struct hm_check *check, uint8_t result, const char *why)
 {
+    bool passed = result == HM_HEALTH_PASSING;
     const char *id = check->plan.id && !passed ? check->plan.id : "";
     snprintf(check->why, sizeof check->why, "%.200s%s%s", id, *id ? ": " : "", passed ? "" : why);
     if (passed) {
@@ -483,6 +500,13 @@ static void handle_result(struct hm_check *check, bool passed, const char *why)
         log_failure(check, check->plan.reported ? HM_LOG_INFO : HM_LOG_WARN,
                     "check has never passed", why);
     }
+    /* Only the first cause is published, so that alternating causes do not fill the log. */
+    if (check->health != HM_HEALTH_FAILING) {
+        check->failure = 0;
+    } else if (!passed && !check->failure && !check->is_starting) {
+        check->failure = result;
+        check->checks->changed = true;
+    }
     if (passed && check->awaits_pass && check->health == HM_HEALTH_PASSING) {
         check->awaits_pass = false;
         check->checks->changed = true;
@@ -498,7 +522,8 @@ bool hm_check_report(struct hm_check *check, const char *id, enum hm_health heal
     if (check) {
         check->next_at = ttl_expiry(check);
         check->reported = health;
-        handle_result(check, health == HM_HEALTH_PASSING, why);
+        handle_result(check, health == HM_HEALTH_PASSING ? HM_HEALTH_PASSING : HM_FAILURE_REPORTED,
+                      why);
         if (check->health == HM_HEALTH_FAILING) {
             set_health(check, reported_health(check));
         }
@@ -515,10 +540,11 @@ static void end_connection_attempt(struct hm_check *check)
     check->connect_at = now + starting_pause(check, now, CONNECT_PAUSE_MS_MAX);
 }
 
-static void on_connection_result(void *user, bool is_accepted, const char *)
+static void on_connection_result(void *user, uint8_t result, const char *)
 {
     struct hm_check *check = user;
-    bool refuses = !is_accepted && (check->refuses || hm_probe_is_refused(check->probe));
+    bool is_accepted = result == HM_HEALTH_PASSING;
+    bool refuses = !is_accepted && (check->refuses || result == HM_FAILURE_REFUSED);
     check->checks->changed |= refuses != check->refuses;
     check->refuses = refuses;
     check->finished_probe = check->probe;
@@ -558,22 +584,24 @@ static void handle_timeout(struct hm_check *check)
         end_connection_attempt(check);
         return;
     }
-    handle_result(check, false, "timed out");
+    handle_result(check, HM_FAILURE_NO_RESPONSE, "timed out");
     if (was_passing && check->health == HM_HEALTH_FAILING && !check->plan.listens) {
         check->is_timed_out = true;
     }
 }
 
-static void end_check(void *user, bool passed, const char *why)
+static void end_check(void *user, uint8_t result, const char *why)
 {
     struct hm_check *check = user;
+    bool passed = result == HM_HEALTH_PASSING;
     check->finished_probe = check->probe;
     check->probe = NULL;
     check->run = NULL;
     check->has_error = !passed;
-    handle_result(check, passed, why);
+    handle_result(check, result, why);
     if (check->is_timed_out && (!passed || check->health == HM_HEALTH_PASSING)) {
         check->is_timed_out = false;
+        check->failure = passed ? 0 : result;
         check->checks->changed = true;
     }
     hm_module_wake(check->checks->ctx, 0);
@@ -608,19 +636,19 @@ static void start_check(struct hm_check *check, hm_ms now)
     const struct hm_module_io *io = hm_module_io(check->checks->ctx);
     if (check->plan.reported) {
         check->next_at = ttl_expiry(check);
-        handle_result(check, false, "TTL expired without a status update");
+        handle_result(check, HM_FAILURE_TTL_EXPIRED, "TTL expired without a status update");
         return;
     }
     if (check->plan.listens && (check->listening || check->health == HM_HEALTH_UNKNOWN)) {
         if (check->listening) {
-            handle_result(check, true, "");
+            handle_result(check, HM_HEALTH_PASSING, "");
         } else {
             connect_to_unopened_port(check, now);
         }
         return;
     }
     if (check->plan.udp_only) {
-        handle_result(check, false, "no UDP socket is listening on the port");
+        handle_result(check, HM_FAILURE_REFUSED, "no UDP socket is listening on the port");
         return;
     }
     if (!has_ended(check, 0)) {
@@ -628,7 +656,7 @@ static void start_check(struct hm_check *check, hm_ms now)
         if (now < check->deadline + check->plan.timeout_ms) {
             check->next_at = now + KILL_WAIT_MS;
         } else {
-            handle_result(check, false, "the command did not exit after SIGKILL");
+            handle_result(check, HM_FAILURE_COMMAND, "the command did not exit after SIGKILL");
         }
         return;
     }
@@ -640,7 +668,8 @@ static void start_check(struct hm_check *check, hm_ms now)
         check->probe = hm_probe_start(io, &check->addr, &check->plan, end_check, check, &why);
     }
     if (!is_running(check)) {
-        handle_result(check, false, why);
+        handle_result(check, check->plan.command ? HM_FAILURE_COMMAND : HM_FAILURE_NO_RESPONSE,
+                      why);
     }
 }
 

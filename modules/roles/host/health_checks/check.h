@@ -41,9 +41,10 @@ void hm_check_inherit(struct hm_check *check, const struct hm_check *before);
 enum hm_health hm_check_health(const struct hm_check *check);
 /* Returns true if the service's port has closed, or its process has exited. */
 bool hm_check_is_closed(const struct hm_check *check);
-/* Returns true if a check of the service fails, and all its failed runs have timed out. An
- * application that fails its check on purpose, in order to shut down, responds or refuses. */
-bool hm_check_is_timed_out(const struct hm_check *check);
+/* Returns the value of service.health for a failing service (core/service/check_failure.h).
+ * HM_HEALTH_TIMED_OUT means that all failed runs of a check have timed out. An application that
+ * fails its check on purpose, in order to shut down, responds or refuses. */
+uint8_t hm_check_failure(const struct hm_check *check);
 /* Returns true if the default check has never found a listener, and the port refuses connections.
  * `check` may be NULL. */
 bool hm_check_refuses(const struct hm_check *check);

@@ -2,6 +2,7 @@
 
 #include "core/base/child_process.h"
 #include "core/base/pidfd.h"
+#include "core/service/check_failure.h"
 #include "modules/roles/host/health_checks/check_run.h"
 
 #include <errno.h>
@@ -144,7 +145,8 @@ static void on_ended(void *user, int)
         snprintf(why, sizeof why, "terminated by signal %d", WTERMSIG(status));
     }
     close(free_run(run));
-    done(whose, status == 0, why);
+    uint8_t failure = hm_check_failure_of_exit_code(WIFEXITED(status) ? WEXITSTATUS(status) : -1);
+    done(whose, status == 0 ? HM_HEALTH_PASSING : failure, why);
 }
 
 /* Sends the command to the hivemind-checks unit. Returns the connection, or -1 if the command

@@ -1,6 +1,7 @@
 #include "modules/roles/host/health_checks/check_probe.h"
 
 #include "core/base/socket_address.h"
+#include "core/service/check_failure.h"
 #include "core/service/tags.h"
 #include "modules/roles/host/health_checks/check_grpc.h"
 #include "modules/roles/host/health_checks/check_http.h"
@@ -21,7 +22,6 @@ struct hm_probe {
     struct hm_module_watch *watch;
     int fd; /* -1: the connection is closed */
     bool connected;
-    bool is_refused;           /* outlasts the connection */
     struct hm_grpc_call *grpc; /* NULL: not a gRPC probe */
     struct hm_tls *tls;        /* NULL: plain HTTP or TCP */
     uint32_t status;           /* expected HTTP status; 0: any of 2xx and 3xx */
@@ -42,11 +42,6 @@ bool hm_probe_is_open(const struct hm_probe *probe)
     return probe->fd >= 0;
 }
 
-bool hm_probe_is_refused(const struct hm_probe *probe)
-{
-    return probe->is_refused;
-}
-
 static void close_connection(struct hm_probe *probe)
 {
     if (probe->watch) {
@@ -56,7 +51,7 @@ static void close_connection(struct hm_probe *probe)
     hm_grpc_call_free(probe->grpc);
     close(probe->fd);
     hm_buf_fini(&probe->request);
-    *probe = (struct hm_probe){.fd = -1, .is_refused = probe->is_refused};
+    *probe = (struct hm_probe){.fd = -1};
 }
 
 void hm_probe_free(struct hm_probe *probe)
@@ -68,17 +63,18 @@ void hm_probe_free(struct hm_probe *probe)
 }
 
 /* Only the first result counts. */
-static void report_result(struct hm_probe *probe, bool passed, const char *why)
+static void report_result(struct hm_probe *probe, uint8_t result, const char *why)
 {
     if (probe->done) {
-        probe->done(probe->user, passed, why);
+        probe->done(probe->user, result, why);
         probe->done = NULL;
     }
 }
 
 static void end_probe(struct hm_probe *probe, bool passed, const char *why)
 {
-    report_result(probe, passed, why);
+    uint8_t failure = probe->grpc ? HM_FAILURE_GRPC : HM_FAILURE_NO_RESPONSE;
+    report_result(probe, passed ? HM_HEALTH_PASSING : failure, why);
     close_connection(probe);
 }
 
@@ -98,7 +94,8 @@ static void report_http_status(struct hm_probe *probe, bool passed)
     if (status >= 400 && status < 500) {
         hm_buf_printf(&why, " (Host: %s)", probe->host);
     }
-    report_result(probe, passed, hm_buf_text(&why));
+    report_result(probe, passed ? HM_HEALTH_PASSING : hm_check_failure_of_status(status),
+                  hm_buf_text(&why));
 }
 
 static void continue_http_body(struct hm_probe *probe)
@@ -256,8 +253,9 @@ static void on_ready(void *user, int)
         error = ECONNREFUSED;
     }
     if (error) {
-        probe->is_refused = error == ECONNREFUSED;
-        end_probe(probe, false, strerror(error));
+        report_result(probe, error == ECONNREFUSED ? HM_FAILURE_REFUSED : HM_FAILURE_NO_RESPONSE,
+                      strerror(error));
+        close_connection(probe);
     } else if (probe->request.size) {
         probe->connected = true;
         send_request(probe);

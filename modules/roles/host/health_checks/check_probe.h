@@ -8,8 +8,9 @@
 struct hm_probe;
 
 /* Called once for every probe that was started and not freed before its result, but never before
- * hm_probe_start has returned. `why` is the reason of a failure and is valid during the call. */
-typedef void hm_probe_done(void *user, bool passed, const char *why);
+ * hm_probe_start has returned. `result` is HM_HEALTH_PASSING, or the cause of a failure
+ * (core/service/check_failure.h). `why` describes a failure, and is valid during the call. */
+typedef void hm_probe_done(void *user, uint8_t result, const char *why);
 
 /* Starts a probe; `plan` is copied. Every probe opens a new connection, because a reused
  * connection would hide a failure to accept. On an immediate failure, sets `why` and returns
@@ -20,7 +21,5 @@ struct hm_probe *hm_probe_start(const struct hm_module_io *io, const struct hm_a
 /* Returns true while the probe has a connection. After its result, an HTTP probe reads the rest of
  * the body, because closing the connection early would cause an error in the application. */
 bool hm_probe_is_open(const struct hm_probe *probe);
-/* Returns true if the probe has failed because its connection was refused. */
-bool hm_probe_is_refused(const struct hm_probe *probe);
 /* Closes the connection, and frees the probe. Must not be called from `done`. Accepts NULL. */
 void hm_probe_free(struct hm_probe *probe);

@@ -44,8 +44,8 @@ static inline void expect_services(struct hm_module_ctx *ctx, const char *expect
                           (const char *)service->vhosts[j].name.data);
         }
         if (service->checked) {
-            assert_in_range(service->health, HM_HEALTH_UNKNOWN, HM_HEALTH_TIMED_OUT);
-            hm_buf_printf(&text, " %c", "?+-xt"[service->health]);
+            bool has_cause = service->health > HM_HEALTH_TIMED_OUT;
+            hm_buf_printf(&text, " %c", "?+-xt"[has_cause ? HM_HEALTH_FAILING : service->health]);
         } else if (service->health == HM_HEALTH_FAILING) {
             hm_buf_append_text(&text, " r");
         }
