@@ -631,11 +631,14 @@ static int import_line(struct import *import, unsigned long line, const char *te
     struct hm_store_change *change = &import->changes[import->count];
     if (!parse_line(json, &import->arena, change)) {
         int code = flush_batch(import);
+        const char *lookalike =
+            hm_text_find_lookalike((struct hm_bytes){(const uint8_t *)text, size});
+        const char *cause = lookalike ? lookalike : error.text;
         return code ? code
                     : hm_cli_error(import->cli, HM_BAD_ARGUMENT,
                                    "line %lu does not have the form {\"put\": KEY, \"row\": "
                                    "{..}}%s%s; the preceding lines were imported",
-                                   line, json ? "" : ": ", json ? "" : error.text);
+                                   line, json ? "" : ": ", json ? "" : cause);
     }
     const json_t *until = json_object_get(json_object_get(json, "row"), "until");
     /* Also skip rows that would expire during the write. */
@@ -660,9 +663,12 @@ static int run_import(struct hm_cli *cli)
     char *text = NULL;
     int code = 0;
     for (ssize_t size; code == 0 && (size = getline(&text, &capacity, stdin)) >= 0;) {
-        line++;
-        if (size > 1) {
-            code = import_line(&import, line, text, (size_t)size);
+        struct hm_bytes content = {(const uint8_t *)text, (size_t)size};
+        const char *unreadable = line++ == 0 ? hm_text_skip_mark(&content) : nullptr;
+        if (unreadable) {
+            code = hm_cli_error(cli, HM_BAD_ARGUMENT, "nothing was imported: %s", unreadable);
+        } else if (strspn((const char *)content.data, " \t\r\n") < content.size) {
+            code = import_line(&import, line, (const char *)content.data, content.size);
         }
     }
     if (code == 0) {

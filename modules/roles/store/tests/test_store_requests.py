@@ -123,3 +123,16 @@ def test_a_client_that_echoes_the_etag_can_write(node):
         assert ("ETag" in headers) == has_etag and headers["Cache-Control"] == "private, no-cache", headers
         assert api.send("PUT", path, b"{}", headers={"If-Match": headers["ETag"]} if has_etag else {})[0] == 200
     assert "ETag" in api.send("GET", "/store/cached")[1]
+
+
+def test_a_file_from_a_windows_editor_is_imported_or_its_encoding_is_named(node):
+    def import_bytes(content):
+        return subprocess.run([HIVEMIND, "store", "import", "saved", "--socket", node.socket], env=ENVIRONMENT, check=False,
+                              input=content, capture_output=True)
+
+    create_datasets(node, "saved")
+    text = '\ufeff{"put": "a", "row": {"n": 1}}\r\n\r\n{"put": "b", "row": {"n": 2}}\r\n'
+    assert b"UTF-16" in import_bytes(text.encode("utf-16-le")).stderr
+    assert b"typographic quote" in import_bytes(text.replace('"a"', "\u201ca\u201d").encode()).stderr
+    assert import_bytes(text.encode()).returncode == 0
+    assert [line["put"] for line in export_lines(node, "saved")] == ["a", "b"]
