@@ -51,6 +51,19 @@ static bool may_still_write(const ngx_peer_connection_t *pc,
            !find_reading_method(request->r, upstream);
 }
 
+/* Makes nginx reset a connection whose request is incomplete, or must not be completed. After a
+ * regular end, an application such as Django would take the part that it has for the whole body. */
+static void abort_unfinished_request(const ngx_peer_connection_t *pc,
+                                     const struct ngx_http_hivemind_upstream_request *request)
+{
+    const ngx_http_upstream_t *upstream = request->upstream;
+    const bool has_response = upstream->state->header_time != (ngx_msec_t)-1;
+    if (!has_response && (!upstream->request_body_sent || request->peer.has_dead_host)) {
+        const struct linger reset = {.l_onoff = 1};
+        (void)setsockopt(pc->connection->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+    }
+}
+
 bool ngx_http_hivemind_is_safe_to_retry(const ngx_http_request_t *r,
                                         const ngx_http_upstream_t *upstream)
 {
@@ -91,6 +104,9 @@ void ngx_http_hivemind_free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint
         request->set_cookie->hash = 0;
     }
     bool unsent = pc->connection == NULL || !request->upstream->request_sent;
+    if (!unsent) {
+        abort_unfinished_request(pc, request);
+    }
     if (request->outcome.reason == NGX_HIVEMIND_NO_STATUS_LINE) {
         /* One faulty page must not mark a working instance down, which would move its sessions. */
         ngx_http_hivemind_end_try(request, HM_BALANCE_ANSWERED);

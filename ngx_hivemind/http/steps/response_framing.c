@@ -15,16 +15,21 @@ static void prevent_reuse(ngx_http_upstream_t *upstream)
     (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
 }
 
-/* A plain 204 or 304 is harmless, and a metrics collector can send thousands each second. */
+/* A plain 204 or 304 is harmless, and a metrics collector can send thousands each second. Gunicorn
+ * frames no body of such a response, so its only sign is then the type. */
 static bool may_send_forbidden_body(const ngx_http_upstream_t *upstream)
 {
     const ngx_http_upstream_headers_in_t *response = &upstream->headers_in;
     if (ngx_http_hivemind_has_request_line(upstream, "HEAD ")) {
         return response->content_length_n != 0;
     }
-    return (response->status_n == NGX_HTTP_NO_CONTENT ||
-            response->status_n == NGX_HTTP_NOT_MODIFIED) &&
-           (response->content_length_n > 0 || response->chunked);
+    if (response->status_n != NGX_HTTP_NO_CONTENT && response->status_n != NGX_HTTP_NOT_MODIFIED) {
+        return false;
+    }
+    if (response->content_length_n >= 0) {
+        return response->content_length_n > 0;
+    }
+    return response->chunked || response->content_type;
 }
 
 static ngx_int_t process_header(ngx_http_request_t *r);

@@ -115,6 +115,7 @@ def send_late_body(status, fields):
     ("HEAD", "/export", 200, "Server: app", False),
     ("GET", "/as-head", 200, "Server: app", False),
     ("DELETE", "/item", 204, "Content-Length: 6", False),
+    ("DELETE", "/item", 204, "Content-Type: application/json", False),
     ("GET", "/item", 304, "Transfer-Encoding: chunked", False)])
 def test_a_forbidden_body_does_not_reach_the_next_client(machine, method, path, status, fields, has_tls):
     service = Service(machine, send_late_body(status, fields), has_tls=has_tls)
@@ -144,7 +145,8 @@ def test_a_revalidation_leaves_no_body_behind(machine):
     assert service.send("GET") == (200, None, b"page")
 
 
-@pytest.mark.parametrize("method, status, fields", [("HEAD", 200, "Content-Length: 0"), ("PUT", 204, "Server: app"), ("GET", 304, "Server: app")])
+@pytest.mark.parametrize("method, status, fields", [("HEAD", 200, "Content-Length: 0"), ("PUT", 204, "Server: app"), ("GET", 304, "Server: app"),
+                                                    ("PUT", 204, "Content-Type: text/html\r\nContent-Length: 0")])
 def test_a_response_that_announces_no_body_keeps_its_connection(machine, method, status, fields):
     service = Service(machine, lambda handler: reply(handler, status, fields, ""))
     until("two requests share a connection", lambda: service.send(method)[0] == status and service.count_connections() < len(service.requests))
@@ -199,6 +201,22 @@ def hang_once():
             handler.rfile.read(int(handler.headers["Content-Length"] or 0))
             reply(handler)
     return respond
+
+
+def test_a_busy_instance_cannot_take_a_moved_upload_for_complete(machine):
+    calls, has_moved, stored = itertools.count(), threading.Event(), []
+
+    def store_what_arrives(handler):
+        if next(calls) == 0:
+            has_moved.wait(DEADLINE_S)
+        stored.append(len(handler.rfile.read(int(handler.headers["Content-Length"]))))
+        reply(handler)
+
+    service = Service(machine, store_what_arrives, count=2)
+    assert service.send("PUT", "/quick", bytes(30 << 20))[0] == 200
+    has_moved.set()
+    until("the busy instance has ended", lambda: hasattr(service.requests[0], "has_ended"))
+    assert stored == [30 << 20]
 
 
 def test_a_timeout_repeats_only_a_request_that_cannot_change_data_later(machine):
