@@ -58,12 +58,14 @@ TEST(a_switch_to_a_failing_service_only_warns, set_up, tear_down)
     ASSERT_CHANGE(SHOP_OF("blue", ""), "outage shop/");
 }
 
-TEST(a_switch_to_a_port_that_was_never_open_only_warns, set_up, tear_down)
+TEST(a_switch_to_a_port_that_refuses_only_warns, set_up, tear_down)
 {
     add_instance("shop", "", "");
-    add_instance("green", "", "")->health = HM_HEALTH_UNKNOWN;
+    add_instance("green", "", "")->health = HM_HEALTH_FAILING;
+    add_instance("forwarded", "", "")->health = HM_HEALTH_UNKNOWN;
     add_instance("unchecked", "", "check=none")->health = HM_HEALTH_UNKNOWN;
     ASSERT_CHANGE(SHOP_WITH(""), "");
+    ASSERT_CHANGE(SHOP_OF("forwarded", ""), "");
     ASSERT_CHANGE(SHOP_OF("unchecked", ""), "");
     ASSERT_CHANGE(SHOP_OF("green", ""), "no_instance shop/");
     ASSERT_CHANGE(SHOP_OF("green", ""), "");

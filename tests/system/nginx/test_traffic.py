@@ -5,11 +5,13 @@ import contextlib
 import json
 import re
 import socket
+import socketserver
 
 import pytest
 
 from cluster import free_ports, until
 from paths import ROOT
+from site_cluster import start_application
 from site_file import apply, route, site
 from stalling_backend import StallingBackend
 from traffic_cluster import TrafficCluster, follow_errors, send_request
@@ -243,6 +245,12 @@ def test_alert_survives_restarts_and_ends():
         assert [event["kind"] for event in list_events()] == ["service_errors", "service_errors_cleared"] * 2
 
 
+class Radio(socketserver.BaseRequestHandler):
+    def handle(self):
+        self.request.recv(4096)
+        self.request.sendall(b"ICY 200 OK\r\n\r\n")
+
+
 def test_error_reasons_appear_in_the_documented_log_format():
     manual = (ROOT / "docs/how-to/troubleshooting.md").read_text()
     with TrafficCluster() as cluster:
@@ -294,12 +302,16 @@ def test_error_reasons_appear_in_the_documented_log_format():
         cluster.run("announce", "sso", proxy.bad)
         cluster.run("announce", "wiki", proxy.good)
         apply(cluster.control, site("wiki.example", "wiki", *logins, route("/small", max_body_size="1K", login="none"),
+                                    route("/large", max_body_size=0, login="none"),
                                     login={"service": "sso", "path": "/401"}), options=["--force"])
         expect(401, "login_required", "-", "wiki.example")
         expect(403, "login_denied", "-", "wiki.example", "/403")
         expect(502, "login_failed", "-", "wiki.example", "/500")
         expect(502, "login_skipped", "wiki", SHOP, "/by-name?vhost=wiki.example")
         expect(413, "body_too_large", "-", "wiki.example", "/small", {"Content-Length": "2000"})
+        expect(413, "disk_full", "-", "wiki.example", "/large", {"Content-Length": str(1 << 60)})
+        cluster.run("announce", "radio", start_application("radio", handler=Radio))
+        expect(502, "no_status_line", "radio", SHOP, "/named?service=radio")
         cluster.control.kill()
         proxy.stop()
         proxy.start()

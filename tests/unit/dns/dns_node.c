@@ -199,17 +199,18 @@ enum hm_status hm_module_request(struct hm_module_ctx *ctx,
     return HM_OK;
 }
 
+#define SECRET_FILE "keys"
+
 void hm_module_save_file(struct hm_module_ctx *ctx, const char *file, struct hm_bytes content)
 {
-    (void)file;
-    hm_buf_clear(&ctx->saved_file);
-    hm_buf_append(&ctx->saved_file, content.data, content.size);
+    if (strcmp(file, SECRET_FILE) == 0) {
+        hm_buf_set(&ctx->saved_file, content);
+    }
 }
 
 struct hm_bytes hm_module_load_file(struct hm_module_ctx *ctx, const char *file)
 {
-    (void)file;
-    return hm_buf_view(&ctx->saved_file);
+    return strcmp(file, SECRET_FILE) == 0 ? hm_buf_view(&ctx->saved_file) : (struct hm_bytes){};
 }
 
 struct hm_id hm_module_node_id(const struct hm_module_ctx *ctx)

@@ -35,7 +35,7 @@ struct hm_module_ctx {
     hm_ms deadline;           /* deadline of the pending write */
     struct hm_buf answer;     /* the last response */
     struct hm_buf body;       /* body of the last response */
-    struct hm_buf saved_file; /* the last saved file */
+    struct hm_buf saved_file; /* the file of the secret; no other file is kept */
     struct hm_buf requested;  /* the last request to another node */
     struct hm_id request_target;
     uint64_t request_count;
