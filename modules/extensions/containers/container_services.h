@@ -39,7 +39,7 @@ struct hm_container {
     /* The following fields describe the latest run. */
     int exit_code;          /* 0 until the engine has reported the exit */
     bool is_stop_requested; /* the engine has reported a stop, or a signal that ends the process */
-    hm_ms signaled_at;      /* time of the last signal; 0: none */
+    hm_ms signaled_at;      /* time of the last signal that may be a stop; 0: none */
 };
 
 /* Returns true if the JSON object `labels` has a Hivemind label. Ignores the one-off containers

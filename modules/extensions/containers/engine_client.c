@@ -9,6 +9,7 @@
 #include <hivemind/command.h>
 #include <malloc.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -207,12 +208,21 @@ static void handle_signal(struct reader *reader, struct hm_container *container,
     }
 }
 
+/* `signal` is a number, or empty for Podman, which names no signal. handle_signal deals with the
+ * container's own stop signal. */
+static bool may_request_exit(const char *signal)
+{
+    int number = atoi(signal);
+    return *signal == '\0' || number == SIGKILL || number == SIGTERM || number == SIGINT;
+}
+
 /* The engine may remove a container before an inspection, so the events must show a crash. */
 static void follow_run(struct hm_container *container, const char *what, const json_t *attributes)
 {
     if (strcmp(what, "start") == 0) {
         hm_container_note_start(container);
-    } else if (strcmp(what, "kill") == 0) {
+    } else if (strcmp(what, "kill") == 0 &&
+               may_request_exit(hm_json_text_at(attributes, "signal"))) {
         container->signaled_at = hm_now_ms();
     } else if (strcmp(what, "stop") == 0) {
         container->is_stop_requested = true;
