@@ -113,6 +113,28 @@ static bool specifies_setting(const struct hm_announce *next, const char *tag)
     return false;
 }
 
+static size_t count_checks(const struct hm_announce *announce)
+{
+    char tag[HM_TAG_BYTES_MAX + 1];
+    size_t count = 0;
+    for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag);) {
+        count += hm_check_tag_has_prefix(tag);
+    }
+    return count;
+}
+
+/* Returns true if `next` repeats the check in `tag`, but without its server name. */
+static bool omits_server_name(const struct hm_announce *next, const char *tag)
+{
+    char next_tag[HM_TAG_BYTES_MAX + 1];
+    for (uint32_t at = 0; hm_tags_next(next->tags, next->tags_count, &at, next_tag);) {
+        if (sets_server_name(tag, next_tag)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool requires_allowlist(const struct hm_announce *announce)
 {
     return hm_tags_required_traits(announce->tags, announce->tags_count) & HM_SITE_RESTRICTED;
@@ -132,7 +154,11 @@ static void list_dropped_options(const struct hm_announce *previous, const struc
     if (!are_sites_declared && requires_allowlist(previous) && !requires_allowlist(next)) {
         add_option(list, "--internal", "");
     }
+    bool replaces_checks = count_checks(next) >= count_checks(previous);
     for (uint32_t at = 0; hm_tags_next(previous->tags, previous->tags_count, &at, text);) {
+        if (replaces_checks && hm_check_tag_has_prefix(text) && !omits_server_name(next, text)) {
+            continue;
+        }
         bool is_site_rule = hm_tag_required_traits(hm_bytes_of_text(text)) ||
                             strcmp(text, HM_ALLOW_TAG HM_ALLOW_ANY) == 0;
         if (!is_site_rule && !hm_lost_check_is_marker(text) && !specifies_setting(next, text)) {

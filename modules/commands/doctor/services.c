@@ -7,6 +7,7 @@
 #include "core/service/availability.h"
 #include "core/service/check_tag.h"
 #include "core/service/lost_check.h"
+#include "core/service/managed_check.h"
 #include "core/service/tags.h"
 #include "core/wire/legacy_phrases.h"
 #include "modules/commands/lib/installer/request.h"
@@ -208,8 +209,10 @@ static bool is_undrain_pending(struct hm_doctor *doctor, const struct hm_instanc
                                                hm_addr_is_none(&own) ? NULL : HM_IP_TEXT(&own));
 }
 
-static void report_pending_undrain(struct hm_doctor *doctor,
-                                   const struct hm_instance_view *instance)
+/* Returns why the host considers the instance unhealthy, or `fallback`. */
+static struct hm_bytes query_check_result(struct hm_doctor *doctor,
+                                          const struct hm_instance_view *instance,
+                                          struct hm_bytes fallback)
 {
     const struct hm_message query =
         HM_MSG(checks_query, .host = instance->host, .service = instance->service);
@@ -219,7 +222,24 @@ static void report_pending_undrain(struct hm_doctor *doctor,
         check = HM_FIND(reply.checks_reply.checks, reply.checks_reply.checks_count, state,
                         state->port == instance->addr.port);
     }
-    struct hm_bytes result = check ? check->why : hm_bytes_of_text("no result yet");
+    return check ? check->why : fallback;
+}
+
+/* The catalog shows only a closed port. The host knows what has happened to a container. */
+static struct hm_bytes explain_failure(struct hm_doctor *doctor,
+                                       const struct hm_instance_view *instance)
+{
+    return hm_tags_have_managed_check(instance->tags, instance->tags_count) &&
+                   instance->condition == HM_CONDITION_CLOSED
+               ? query_check_result(doctor, instance, instance->reason)
+               : instance->reason;
+}
+
+static void report_pending_undrain(struct hm_doctor *doctor,
+                                   const struct hm_instance_view *instance)
+{
+    struct hm_bytes result =
+        query_check_result(doctor, instance, hm_bytes_of_text("no result yet"));
     hm_doctor_problem(doctor,
                       "service %s at %s was undrained, but receives no requests until its health "
                       "check passes: %.*s",
@@ -300,7 +320,8 @@ static void check_local_instances(struct hm_doctor *doctor, const char *host, js
                 note_drained_instance(doctor, instance);
             }
         } else if (is_own && !instance->passing) {
-            hm_doctor_problem(doctor, "service %s: %.*s", service, HM_TEXT(instance->reason));
+            const struct hm_bytes reason = explain_failure(doctor, instance);
+            hm_doctor_problem(doctor, "service %s: %.*s", service, HM_TEXT(reason));
             hm_doctor_fix(doctor, "hivemind services %s  # shows the health check result", service);
         } else if (is_own && !has_noted && is_wrong_address(&instance->addr)) {
             has_noted = true; /* each timeout takes seconds */

@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 import grpc_peers
-from cluster import Cluster, free_ports, until
+from cluster import Cluster, free_ports, hivemind, until
 from container_reader import reader, services
 from fake_engine import Engine
 from web_servers import NAME, serve_plain
@@ -238,7 +238,7 @@ def test_podman_drains_for_a_stop_but_not_for_a_signal():
 
 def test_only_a_crashed_container_outlasts_its_removal():
     ends = {"crashed": (1, {}), "killed-for-memory": (137, {}), "finished": (0, {}), "interrupted": (130, {}), "terminated": (143, {}),
-            "stopped": (1, {"signal": "15"}), "removed-by-force": (137, {"signal": "9"})}
+            "stopped": (1, {"signal": "15"}), "removed-by-force": (137, {"signal": "9"}), "reloaded": (1, {"signal": "1"})}
 
     def list_conditions():
         return {one["service"]: one["condition"] for one in node.json("services") or ()}
@@ -256,9 +256,12 @@ def test_only_a_crashed_container_outlasts_its_removal():
         for name in ends:
             engine.containers.pop(name.ljust(64, "_"))
         engine.publish("container", "destroy", "", {})
-        crashes = {"crashed": "closed", "killed-for-memory": "closed"}
+        crashes = {"crashed": "closed", "killed-for-memory": "closed", "reloaded": "closed"}
         until("only the crashes remain", lambda: list_conditions() == crashes)
         assert "has crashed" in node.json("services", "crashed")[0]["reason"]
+        assert "withdraw the service" in node.cli("services").stdout
+        assert "withdraw the service" in " ".join(hivemind("doctor", "-c", node.file).stdout.split())
+        assert node.cli("withdraw", "reloaded").returncode == 0
 
         assert node.stop() == 0
         until("the node is healthy", node.start().is_healthy)

@@ -69,7 +69,8 @@ def test_a_check_that_gains_a_host_name_is_not_reported_as_dropped():
         assert node.cli("announce", "shop", port, "--check", "/health").returncode == 0
         assert "drops settings" not in node.cli("announce", "shop", port, "--check", f"http://{NAME}/health").stderr
         assert f"--tag 'check=/health name=sni={NAME}'" in node.cli("announce", "shop", port, "--check", "/health").stderr
-        assert "--tag check=/health" in node.cli("announce", "shop", port, "--check", f"http://{NAME}/other").stderr
+        assert "drops settings" not in node.cli("announce", "shop", port, "--check", "/other").stderr
+        assert "--tag check=/other" in node.cli("announce", "shop", port).stderr
 
 
 def test_an_invalid_check_url_is_not_taken_for_a_command():

@@ -1,21 +1,32 @@
 /* `hivemind services`: lists the instances of services, and why some are not served. Their columns,
  * and the order, are in core/programs/hivemind/output/command_columns.c. */
 #include "core/programs/hivemind/framework/cli.h"
+#include "core/service/availability.h"
+#include "core/service/managed_check.h"
 
 #include <stdio.h>
 
 #define HOSTS_MAX 16u /* maximum number of queries about failing checks */
 #define CHECKS_MS 1500u
 
-/* Appends the check's result to the reason of each failing instance. Unreachable hosts are
- * skipped. */
-static void append_check_results(struct hm_client *client, struct hm_instances_reply *services)
+/* The catalog shows only a closed port. The host knows what has happened to a managed instance. */
+static bool is_managed_and_closed(const struct hm_instance_view *instance)
+{
+    return instance->condition == HM_CONDITION_CLOSED &&
+           hm_tags_have_managed_check(instance->tags, instance->tags_count);
+}
+
+/* Appends the check's result to the reason of each failing instance, or only of each closed
+ * managed instance. Unreachable hosts are skipped. */
+static void append_check_results(struct hm_client *client, struct hm_instances_reply *services,
+                                 bool only_managed)
 {
     struct hm_message reply = {.kind = HM_MSG_answer};
     unsigned requested = 0;
     for (uint32_t i = 0; i < services->instances_count && reply.kind != HM_MSG_NONE; i++) {
         struct hm_instance_view *instance = &services->instances[i];
         if (instance->health == HM_HEALTH_PASSING ||
+            (only_managed && !is_managed_and_closed(instance)) ||
             (instance->served && instance->health == HM_HEALTH_UNKNOWN) ||
             requested++ == HOSTS_MAX) {
             continue;
@@ -51,8 +62,8 @@ int hm_run_services(struct hm_invocation *invocation)
     if (services->status != HM_OK) {
         return hm_print_status_error(services->status, services->reason);
     }
-    if (invocation->words[0]) {
-        append_check_results(client, services);
+    if (invocation->words[0] || !invocation->options.json) {
+        append_check_results(client, services, !invocation->words[0]);
     }
     hm_print_reply(invocation, &reply);
     if (services->reason.size && !invocation->options.json) { /* applies to the whole list */
