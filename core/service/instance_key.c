@@ -13,3 +13,8 @@ struct hm_name hm_instance_key(const struct hm_name *service, const struct hm_ad
     snprintf(text, sizeof text, "@%016llx", (unsigned long long)hash);
     return hm_addr_is_none(address) && !state ? *service : hm_name_of(text);
 }
+
+bool hm_instance_key_is_hash(const struct hm_name *key)
+{
+    return key->text[0] == '@';
+}

@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 /* Returns the instances that are drained by name, after a first line: "1" if the whole machine is
- * drained, and otherwise "0". */
+ * drained, and otherwise "0". An absent instance has its hm_instance_key as the service. */
 constexpr uint32_t HM_NAMED_DRAINS_REQUEST = 4;
 /* The body is the name of a service. Returns its instances that no request can withdraw or replace,
  * because the configuration or a container defines them. */

@@ -363,6 +363,7 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
         explain_holder(declared, "remove it from that file and reload, or drain it", &why);
         return refuse(host, request, HM_DENIED, "%s", hm_buf_text(&why));
     }
+    hm_host_end_absent_drains(host, requested);
     bool has_persistent = false;
     struct hm_addr addr = {0};
     for (size_t i = services->count; i > 0; i--) {
@@ -405,6 +406,8 @@ static enum hm_status handle_drain(struct hm_host *host, const struct hm_host_re
         /* An autoscaler's drain (no token) is not persisted, because it may restart the machine
          * later. */
         hm_host_drain_all(host, (enum hm_instance_change)requested->what, request->token);
+    } else if (!draining) {
+        hm_host_end_absent_drains(host, requested);
     }
     for (size_t i = 0; i < services->count; i++) {
         struct hm_host_service *own = services->items[i];
@@ -503,6 +506,11 @@ static enum hm_status change_instance(struct hm_host *host, const struct hm_host
     const struct hm_host_service *own = find_selected(host, requested);
     bool is_drain_change = requested->what <= HM_DRAIN || requested->what == HM_UNDRAIN_ALL;
     bool is_all = is_drain_change && hm_addr_is_none(&requested->address);
+    bool ends_drains = requested->what == HM_UNDRAIN || requested->what == HM_WITHDRAW;
+    if (!own && ends_drains && hm_host_end_absent_drains(host, requested)) {
+        return publish_change(host, request, &requested->service, &(struct hm_addr){},
+                              requested->timeout_ms);
+    }
     if (requested->service.size ? !own : !is_all) {
         return refuse_unknown(host, request, requested);
     }

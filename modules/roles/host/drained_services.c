@@ -1,6 +1,7 @@
 /* Drain state. A service stays drained until `undrain`, even across node restarts, so that a
  * machine under maintenance does not return to service automatically. A drain by name outlasts the
  * drain of the machine, because that instance may be faulty. */
+#include "core/service/instance_key.h"
 #include "modules/roles/host/host.h"
 
 #include <stdlib.h>
@@ -15,18 +16,26 @@
 
 /* ---- sets ---- */
 
-static struct hm_drained_service *find_entry(const struct hm_drain_set *set,
-                                             const struct hm_host_service *own)
+static struct hm_drained_service entry_of(const struct hm_host_service *own)
 {
-    struct hm_name key = hm_host_service_key(own, 0);
-    return HM_FIND(set->items, set->count, each,
-                   each->port == own->service.port && hm_name_equal_nocase(&each->name, &key));
+    return (struct hm_drained_service){hm_host_service_key(own, 0), own->service.port};
+}
+
+static bool is_same_entry(struct hm_drained_service a, struct hm_drained_service b)
+{
+    return a.port == b.port && hm_name_equal_nocase(&a.name, &b.name);
+}
+
+static struct hm_drained_service *find_entry(const struct hm_drain_set *set,
+                                             struct hm_drained_service wanted)
+{
+    return HM_FIND(set->items, set->count, each, is_same_entry(*each, wanted));
 }
 
 /* Adds or removes an instance. Returns true if the set has changed. */
-static bool update_set(struct hm_drain_set *set, const struct hm_host_service *own, bool is_member)
+static bool update_set(struct hm_drain_set *set, struct hm_drained_service wanted, bool is_member)
 {
-    const struct hm_drained_service *entry = find_entry(set, own);
+    const struct hm_drained_service *entry = find_entry(set, wanted);
     if ((entry != nullptr) == is_member) {
         return false;
     }
@@ -38,8 +47,7 @@ static bool update_set(struct hm_drain_set *set, const struct hm_host_service *o
     if (set->count == HM_HOST_SERVICES_MAX) {
         HM_REMOVE(set->items, set->count, 0, 1);
     }
-    HM_APPEND(set->items, set->count) =
-        (struct hm_drained_service){hm_host_service_key(own, 0), own->service.port};
+    HM_APPEND(set->items, set->count) = wanted;
     return true;
 }
 
@@ -123,13 +131,14 @@ void hm_host_load_drains(struct hm_host *host)
 
 bool hm_host_is_drained_by_name(const struct hm_host *host, const struct hm_host_service *own)
 {
-    return find_entry(&host->named_drains, own) && !find_entry(&host->exemptions, own);
+    return find_entry(&host->named_drains, entry_of(own)) &&
+           !find_entry(&host->exemptions, entry_of(own));
 }
 
 bool hm_host_is_drained(const struct hm_host *host, const struct hm_host_service *own)
 {
-    return (host->drain_all || find_entry(&host->named_drains, own)) &&
-           !find_entry(&host->exemptions, own);
+    return (host->drain_all || find_entry(&host->named_drains, entry_of(own))) &&
+           !find_entry(&host->exemptions, entry_of(own));
 }
 
 void hm_host_drain_all(struct hm_host *host, enum hm_instance_change what, bool keeps)
@@ -144,11 +153,11 @@ void hm_host_drain_all(struct hm_host *host, enum hm_instance_change what, bool 
     }
 }
 
-static void update_sets(struct hm_host *host, const struct hm_host_service *own, bool is_drained,
+static void update_sets(struct hm_host *host, struct hm_drained_service entry, bool is_drained,
                         bool is_exempt)
 {
-    bool has_changed = update_set(&host->named_drains, own, is_drained);
-    has_changed |= update_set(&host->exemptions, own, is_exempt);
+    bool has_changed = update_set(&host->named_drains, entry, is_drained);
+    has_changed |= update_set(&host->exemptions, entry, is_exempt);
     if (has_changed) {
         persist_drains(host);
     }
@@ -156,12 +165,12 @@ static void update_sets(struct hm_host *host, const struct hm_host_service *own,
 
 void hm_host_set_drained(struct hm_host *host, const struct hm_host_service *own, bool draining)
 {
-    update_sets(host, own, draining, !draining && host->drain_all);
+    update_sets(host, entry_of(own), draining, !draining && host->drain_all);
 }
 
 void hm_host_forget_drain(struct hm_host *host, const struct hm_host_service *own)
 {
-    update_sets(host, own, false, false);
+    update_sets(host, entry_of(own), false, false);
 }
 
 void hm_host_forget_unused_drains(struct hm_host *host, const struct hm_name *name)
@@ -171,4 +180,39 @@ void hm_host_forget_unused_drains(struct hm_host *host, const struct hm_name *na
     if (has_changed) {
         persist_drains(host);
     }
+}
+
+/* ---- drains whose instance is absent ---- */
+
+bool hm_host_is_absent_drain(const struct hm_host *host, const struct hm_drained_service *drain)
+{
+    const struct hm_host_services *services = &host->settings.services;
+    return !HM_FIND(services->items, services->count, own,
+                    (*own)->service.port == drain->port && is_same_entry(entry_of(*own), *drain));
+}
+
+static bool selects_drain(const struct hm_host *host, const struct hm_change_instance *selector,
+                          const struct hm_drained_service *drain)
+{
+    if (selector->port && selector->port != drain->port) {
+        return false;
+    }
+    const struct hm_name key = hm_instance_key(&selector->service, &selector->address, 0);
+    const struct hm_addr own = hm_host_addr(host, &(struct hm_service){.port = drain->port});
+    return hm_name_equal_nocase(&drain->name, &key) ||
+           (hm_name_equal_nocase(&drain->name, &selector->service) &&
+            hm_addr_same_ip(&selector->address, &own));
+}
+
+bool hm_host_end_absent_drains(struct hm_host *host, const struct hm_change_instance *selector)
+{
+    bool has_ended = false;
+    for (size_t i = host->named_drains.count; i-- > 0;) {
+        const struct hm_drained_service drain = host->named_drains.items[i];
+        if (selects_drain(host, selector, &drain) && hm_host_is_absent_drain(host, &drain)) {
+            update_sets(host, drain, false, selector->what == HM_UNDRAIN && host->drain_all);
+            has_ended = true;
+        }
+    }
+    return has_ended;
 }

@@ -113,6 +113,13 @@ void hm_host_forget_unused_drains(struct hm_host *host, const struct hm_name *na
 bool hm_host_is_drained(const struct hm_host *host, const struct hm_host_service *own);
 [[nodiscard]] bool hm_host_is_drained_by_name(const struct hm_host *host,
                                               const struct hm_host_service *own);
+/* Returns true if the host does not have the instance of an entry of `named_drains`. */
+[[nodiscard]] bool hm_host_is_absent_drain(const struct hm_host *host,
+                                           const struct hm_drained_service *drain);
+/* Ends the drains of the absent instances that an undrain or a withdrawal of a service selects.
+ * An instance with a custom address is selected only with that address. Returns true if a drain has
+ * ended. */
+bool hm_host_end_absent_drains(struct hm_host *host, const struct hm_change_instance *selector);
 /* Drains or undrains an instance by name. */
 void hm_host_set_drained(struct hm_host *host, const struct hm_host_service *own, bool draining);
 /* Makes a withdrawn instance follow the drain of the machine again. */

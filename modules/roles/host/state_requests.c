@@ -15,6 +15,17 @@ static bool is_requested(const struct hm_host *host, const struct hm_role_reques
            hm_host_is_fixed(own);
 }
 
+static void write_absent_drains(const struct hm_host *host, struct hm_buf *out)
+{
+    HM_EACH(host->named_drains.items, host->named_drains.count, drain) {
+        if (hm_host_is_absent_drain(host, drain)) {
+            hm_instance_selector_write(
+                &(struct hm_change_instance){.service = drain->name, .port = drain->port}, out);
+            hm_put_u8(out, '\n');
+        }
+    }
+}
+
 void hm_host_on_state_request(const struct hm_host *host, const struct hm_role_request *request)
 {
     /* A node without the role passes its requests to another host. */
@@ -26,6 +37,7 @@ void hm_host_on_state_request(const struct hm_host *host, const struct hm_role_r
     HM_LOCAL(hm_buf, body);
     if (request->number == HM_NAMED_DRAINS_REQUEST) {
         hm_buf_printf(&body, "%d\n", host->drain_all);
+        write_absent_drains(host, &body);
     }
     HM_EACH(host->settings.services.items, host->settings.services.count, own) {
         if (is_requested(host, request, *own)) {

@@ -171,6 +171,11 @@ class State:
     def end_instance_drains(self, host):
         self.drained = {key for key in self.drained if key[0] != host}
 
+    def end_absent_drains(self, host, service, port=None):
+        if port is None:
+            present = {instance.key for instance in self.select(host, service)}
+            self.drained = {key for key in self.drained if key[:2] != (host, service) or key in present}
+
     def drain(self, host, service=None, port=None):
         if service:
             self.drained |= {instance.key for instance in self.select(host, service, port)}
@@ -184,6 +189,7 @@ class State:
         drained = list(filter(self.is_drained, self.select(host, service, port)))
         if service:
             self.drained -= {instance.key for instance in drained}
+            self.end_absent_drains(host, service, port)
         else:
             self.drained_hosts.discard(host)
         if ends_all:

@@ -193,11 +193,13 @@ def apply_removal(state, step, remove):
         step.is_refused = is_refused_for_split(state, after, step.words[0])
     if not step.is_refused:
         remove(state)
+        if step.verb == "withdraw":
+            state.end_absent_drains(step.actor, *step.words)
 
 
 def apply_undrain(state, step):
     host = step.actor
-    has_named_drain = any(instance.key in state.drained for instance in state.select(host))
+    has_named_drain = any(key[0] == host for key in state.drained)
     step.is_refused = not (step.words or step.options.all) and host not in state.drained_hosts and has_named_drain
     if not step.is_refused:
         state.undrain(host, *step.words, ends_all=step.options.all)

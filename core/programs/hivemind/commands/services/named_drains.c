@@ -2,6 +2,7 @@
 
 #include "core/programs/hivemind/framework/reviews.h"
 #include "core/service/availability.h"
+#include "core/service/instance_key.h"
 #include "core/service/instance_selector.h"
 #include "core/wire/instance_state_requests.h"
 
@@ -36,6 +37,12 @@ void hm_named_drains_print(const struct hm_named_drains *drains)
 {
     (void)fflush(stdout); /* the lines follow the report */
     HM_EACH(drains->selectors, drains->count, selector) {
+        if (hm_instance_key_is_hash(&selector->service)) {
+            hm_print_error("an absent instance with a custom address stays drained until you run "
+                           "`hivemind undrain NAME %u --address IP` or `hivemind undrain --all`",
+                           selector->port);
+            continue;
+        }
         HM_LOCAL(hm_buf, arguments);
         hm_instance_selector_write(selector, &arguments);
         hm_print_error("%s on port %u stays drained until you run `hivemind undrain %s`",
