@@ -94,6 +94,11 @@ static void advance_change(struct hm_http_call *call)
         hm_http_query(call, &change->request, (uint32_t)hm_conf_duration(call->values, "wait"));
     } else {
         json_object_set(change->response, "losses", effect->losses ? effect->losses : json_null());
+        if (effect->split_outage.size && change->status < 400) {
+            change->status = 409;
+            json_object_set_new(change->response, "error",
+                                hm_json_text(hm_buf_view(&effect->split_outage)));
+        }
         hm_http_respond(call, change->status, json_incref(change->response));
     }
 }

@@ -14,7 +14,7 @@ from model_balancing import is_split_accepted
 from model_cluster import LiveCluster
 from model_names import CLIENTS, DOMAINS, INTRUDER, PANEL, ROUTED_PATHS, SHOP, UPLOAD_BYTES
 from model_refusals import permitted_refusals
-from model_reports import critical_problems, unreachable_services
+from model_reports import cause_of, critical_problems, listed_sites, unreachable_services
 from model_routing import Request, Router
 from model_rules import get_option
 from model_state import State
@@ -57,6 +57,12 @@ def will_become_healthy(step, after):
                if step.words or instance.key not in after.drained)
 
 
+def is_excluded_by_split(step, after):
+    """Whether a healthy instance of the step belongs to a service or site that the split keeps unavailable."""
+    return any(cause_of(after, instance.service, site) == "split_excludes" for instance in after.select(step.actor, *step.words)
+               if after.condition(instance) == "healthy" for site in (None, *listed_sites(after, instance)))
+
+
 def permitted_exit_codes(step, before, after):
     if step.is_refused:
         return {2} if step.verb == "site-apply" else {1}
@@ -65,6 +71,8 @@ def permitted_exit_codes(step, before, after):
     if step.verb == "split" and not step.options.clear:
         return {0} if is_split_accepted(before, step.words[0], step.shares(), step.options.force) else {1}
     if step.options.wait_healthy and not will_become_healthy(step, after):
+        return {1}
+    if step.options.wait_healthy and not step.options.force and is_excluded_by_split(step, after):
         return {1}
     if step.verb == "undrain" and not will_become_healthy(step, after):
         return {0, 1, 5}

@@ -2,6 +2,7 @@
 
 import contextlib
 import http.server
+import concurrent.futures
 import json
 import re
 import threading
@@ -173,6 +174,57 @@ def test_commands_and_routes_refuse_an_outage_that_a_split_would_cause(shop):
     assert shop.change(f"announce web {old} --tag v1 --tag more") == {}
     assert shop.request("POST", "/services", **retagged, force=True) == {"": "split_excludes"}
     assert shop.change(f"withdraw web {old}") == {}
+
+
+def test_waiting_fails_while_the_split_excludes_all_healthy_instances(shop):
+    port = shop.ports[0]
+    shop.change(f"announce web {port} --tag v1 --wait-healthy")
+    shop.change("split web v1=100")
+    assert "`hivemind split web v1=100 TAG=0`" in shop.refuse(f"announce web {port} --tag v2")
+    shop.change("withdraw web")
+    for command in f"announce web {port} --tag v2", "undrain web", "undrain":
+        done = shop.node.cli(*command.split(), "--wait-healthy")
+        assert done.returncode == 1 and "web is unavailable, because the split v1=100" in done.stderr, done
+    shop.change(f"announce web {port} --tag v2 --wait-healthy --force")
+    shop.change("split web v2=100")
+    shop.change("undrain web --wait-healthy")
+
+
+def test_simultaneous_drains_do_not_all_succeed_in_an_outage_of_the_split(shop):
+    ports = [*shop.ports, *free_ports(2)]
+    shop.change(f"announce web {ports.pop()} --tag v2 --check none")
+    for port in ports:
+        shop.change(f"announce web {port} --tag v1 --check none")
+    shop.change("split web v1=100")
+
+    def drain_by_command(port):
+        return shop.node.cli("drain", "web", str(port)).returncode == 0
+
+    def drain_by_route(port):
+        try:
+            shop.open("POST", f"/services/web/drain?port={port}")
+        except urllib.error.HTTPError as error:
+            assert error.code == 409 and "the split v1=100" in json.load(error)["error"]
+            return False
+        return True
+
+    for drain in [drain_by_command, drain_by_route] * 3:
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            assert not all(list(pool.map(drain, ports)))
+        shop.change("undrain web")
+
+
+def test_the_drain_of_an_absent_instance_is_listed_and_can_end(shop):
+    port = shop.ports[0]
+    for name in "web", "api":
+        shop.change(f"announce {name} {port} --ttl 1s")
+        shop.change(f"drain {name}")
+    until("both have expired", lambda: not shop.node.json("services"))
+    assert f"`hivemind undrain web {port}`" in shop.refuse("undrain")
+    assert shop.node.cli("undrain", "web", str(shop.ports[1])).returncode == 3
+    for command in "undrain web", "withdraw api", "undrain", f"announce web {port}", f"announce api {port}":
+        shop.change(command)
+    assert [one["condition"] for one in shop.node.json("services")] == ["healthy"] * 2
 
 
 def test_a_split_protects_a_route_and_an_undeclared_site(shop):

@@ -176,8 +176,7 @@ static int run_withdraw(struct hm_invocation *invocation)
     } else {
         printf("%s withdrawn\n", requested->service.text);
     }
-    hm_change_effect_warn(&effect);
-    return EXIT_OK;
+    return hm_change_effect_report(&effect);
 }
 
 static void print_summary(const struct hm_control_reply *reply)

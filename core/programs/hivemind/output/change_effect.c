@@ -339,26 +339,67 @@ static void add_own_instances(const struct hm_change_effect *effect,
     service->route_loss = hm_availability_route_loss(&service->before, &service->after);
 }
 
-/* Sets the refusal of a forecast, for the first loss that a split causes. `path` may be empty. */
-static void judge_loss(struct hm_change_effect *effect, const struct affected_service *service,
-                       const struct hm_loss *loss, struct hm_bytes path)
+/* Returns true if the announced instance has a listed tag, but does not work. Its health then
+ * explains the loss, although a preview makes the split the cause. */
+static bool is_listed_but_unhealthy(const struct hm_change_effect *effect,
+                                    const struct hm_split *split)
 {
-    struct hm_buf *out = &effect->refusal;
+    const struct hm_measurement *measurement = effect->measurement;
+    const struct hm_change_instance selector =
+        hm_change_selector(measurement->request, &measurement->report);
+    return measurement->request->kind == HM_MSG_announce &&
+           HM_FIND(effect->after.instances, effect->after.instances_count, instance,
+                   hm_instance_selector_matches(&selector, instance) &&
+                       !hm_condition_is_working(hm_instance_facts_of_view(instance).condition) &&
+                       !hm_split_excludes(split, instance->tags, instance->tags_count));
+}
+
+void hm_split_outage_describe(const struct hm_name *service, const struct hm_split *split,
+                              struct hm_bytes site, struct hm_bytes path, struct hm_buf *out)
+{
+    hm_buf_printf(out,
+                  "the change remains in effect, but %.*s%.*s is unavailable, because the split ",
+                  HM_TEXT(site.size ? site : hm_name_bytes(service)), HM_TEXT(path));
+    hm_split_describe(split, out);
+    hm_buf_printf(out,
+                  " lists none of its working instances. List their version with `hivemind split "
+                  "%s TAG=PERCENT..`, or run `hivemind split %s --clear`, or restore an instance "
+                  "with a listed tag",
+                  service->text, service->text);
+}
+
+static void describe_refusal(const struct affected_service *service, struct hm_bytes site,
+                             struct hm_bytes path, struct hm_buf *out)
+{
     const char *name = service->name.text;
-    if (!effect->measurement->is_forecast || out->size || loss->was_last_resort ||
-        !hm_cause_is_split(loss->cause)) {
-        return;
-    }
     hm_buf_printf(
         out,
         "cannot change the instances of %s: %.*s%.*s would become unavailable, because the split ",
-        name, HM_TEXT(loss->vhost.size ? loss->vhost : hm_bytes_of_text("the service")),
-        HM_TEXT(path));
+        name, HM_TEXT(site.size ? site : hm_bytes_of_text("the service")), HM_TEXT(path));
     hm_split_describe(&service->split, out);
     hm_buf_printf(out,
-                  " would list none of its working instances. First list the new version with "
-                  "`hivemind split %s TAG=PERCENT..`, or run `hivemind split %s --clear`",
-                  name, name);
+                  " would list none of its working instances. First add the new tag with "
+                  "`hivemind split %s ",
+                  name);
+    hm_split_describe(&service->split, out);
+    hm_buf_printf(out, " TAG=0`, or run `hivemind split %s --clear`", name);
+}
+
+/* Sets the refusal of a forecast, or the outage of a measurement, for the first loss that a split
+ * causes. `path` may be empty. */
+static void judge_loss(struct hm_change_effect *effect, const struct affected_service *service,
+                       const struct hm_loss *loss, struct hm_bytes path)
+{
+    if (!effect->guards_split || effect->refusal.size || effect->split_outage.size ||
+        loss->was_last_resort || !hm_cause_is_split(loss->cause)) {
+        return;
+    }
+    if (effect->measurement->is_forecast) {
+        describe_refusal(service, loss->vhost, path, &effect->refusal);
+    } else if (!is_listed_but_unhealthy(effect, &service->split)) {
+        hm_split_outage_describe(&service->name, &service->split, loss->vhost, path,
+                                 &effect->split_outage);
+    }
 }
 
 static void add_losses(struct hm_change_effect *effect, const struct affected_service *service)
@@ -514,6 +555,7 @@ static void discard_losses(struct hm_change_effect *effect)
     effect->losses = NULL;
     hm_buf_clear(&effect->warnings);
     hm_buf_clear(&effect->refusal);
+    hm_buf_clear(&effect->split_outage);
 }
 
 /* Replaces the losses. `routes` has the lines of the reply to HM_ROUTES_TO_SERVICES_REQUEST. */
@@ -696,7 +738,8 @@ void hm_change_effect_start_forecast(struct hm_change_effect *effect,
                                      const struct hm_message *request, bool edits_config)
 {
     bool has_split = effect->before.instances_count && effect->before.instances->split.size;
-    if (effect->service.size == 0 || !has_split) {
+    effect->guards_split = effect->service.size > 0;
+    if (!effect->guards_split || !has_split) {
         return;
     }
     start_measurement(effect, request);
@@ -789,6 +832,7 @@ void hm_change_effect_fini(struct hm_change_effect *effect)
     json_decref(effect->losses);
     hm_buf_fini(&effect->warnings);
     hm_buf_fini(&effect->refusal);
+    hm_buf_fini(&effect->split_outage);
     hm_arena_fini(&effect->after_arena);
     hm_arena_fini(&effect->arena);
 }

@@ -14,6 +14,7 @@
 #include "core/programs/hivemind/output/json.h"
 #include "core/service/instance_pager.h"
 #include "core/service/instance_selector.h"
+#include "core/service/traffic_split.h"
 
 enum hm_effect_step {
     HM_EFFECT_STEP_IDLE,
@@ -44,6 +45,10 @@ struct hm_change_effect {
     /* The result of a forecast: why the request needs force, and what else to do. Empty: the
      * request may be sent. */
     struct hm_buf refusal;
+    bool guards_split; /* a forecast for one service was requested, so the request is not forced */
+    /* A result of a measurement: the loss that the forecast would have refused, and what to do.
+     * Another host can change between the forecast and the request. Empty: no such loss. */
+    struct hm_buf split_outage;
 };
 
 /* Starts to record this host's instances of `service` before the change. */
@@ -67,6 +72,10 @@ bool hm_change_effect_next_query(const struct hm_change_effect *effect, struct h
 void hm_change_effect_accept(struct hm_change_effect *effect, const struct hm_message *reply);
 void hm_change_effect_fini(struct hm_change_effect *effect);
 
+/* Appends the error of a change that has left a service, or its site or route, with only unlisted
+ * working instances. `site` and `path` may be empty. */
+void hm_split_outage_describe(const struct hm_name *service, const struct hm_split *split,
+                              struct hm_bytes site, struct hm_bytes path, struct hm_buf *out);
 /* Returns true if the host has made the change, whether or not the cluster has confirmed it. */
 bool hm_change_is_applied(const struct hm_message *reply);
 /* Returns the instances that `request` changes, as the service, port and address of the result. */

@@ -659,7 +659,7 @@ const struct hm_command hm_command_announce = {
            "is 0 if the announcement is committed. If the instance is not healthy, or some nodes "
            "do not serve it within the timeout, the command prints a warning and still succeeds, "
            "unless you use --wait-healthy. The exit code is 1 if a virtual host is rejected, if a "
-           "declared site or route would lose its last instance, if the traffic split would cause "
+           "declared site or route would lose its last instance, if the traffic split causes "
            "an outage, or if the port has changed hands "
            "between a public and a restricted service. It is "
            "5 if the announcement was sent to the nodes but cannot be committed because there is "

@@ -63,10 +63,15 @@ void hm_change_effect_measure(struct hm_change_effect *effect, struct hm_client 
     run_queries(effect, client);
 }
 
-void hm_change_effect_warn(const struct hm_change_effect *effect)
+int hm_change_effect_report(const struct hm_change_effect *effect)
 {
     fflush(stdout); /* the warnings follow the report */
     for (struct hm_bytes text = hm_buf_view(&effect->warnings), line; hm_text_line(&text, &line);) {
         hm_print_error("warning: %.*s", HM_TEXT(line));
     }
+    if (effect->split_outage.size) {
+        hm_print_error("%.*s", HM_TEXT(hm_buf_view(&effect->split_outage)));
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
 }

@@ -25,5 +25,5 @@ void hm_change_effect_begin(struct hm_change_effect *effect, struct hm_client *c
 void hm_change_effect_measure(struct hm_change_effect *effect, struct hm_client *client,
                               const struct hm_message *request,
                               const struct hm_change_report *report);
-/* Prints a warning for each loss. */
-void hm_change_effect_warn(const struct hm_change_effect *effect);
+/* Prints a warning for each loss, and an error for the outage of a split. Returns the exit code. */
+[[nodiscard]] int hm_change_effect_report(const struct hm_change_effect *effect);

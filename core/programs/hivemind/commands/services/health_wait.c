@@ -178,6 +178,35 @@ static void warn_unavailable_sites(const struct hm_change_effect *effect,
     }
 }
 
+/* Returns true, after printing an error, if the split keeps a selected instance from ending an
+ * outage of its service or site. A site that only unlisted instances announce does not count,
+ * because a canary may add a site before the split lists the canary. */
+static bool report_split_outage(const struct hm_change_effect *effect,
+                                const struct hm_change_instance *selector)
+{
+    HM_EACH(effect->after.instances, effect->after.instances_count, instance) {
+        if (!hm_instance_selector_matches(selector, instance) ||
+            instance->condition != HM_CONDITION_HEALTHY) {
+            continue;
+        }
+        const struct hm_site_view *site =
+            HM_FIND(instance->sites, instance->sites_count, each,
+                    hm_site_view_cause(each) == HM_CAUSE_SPLIT_EXCLUDES);
+        if (!site && instance->cause != HM_CAUSE_SPLIT_EXCLUDES) {
+            continue;
+        }
+        HM_LOCAL(hm_buf, error);
+        struct hm_split split = {};
+        (void)hm_split_read(instance->split, &split, nullptr);
+        hm_split_outage_describe(&instance->service, &split,
+                                 site ? site->vhost : hm_bytes_of_text(""), hm_bytes_of_text(""),
+                                 &error);
+        hm_print_error("%s", hm_buf_text(&error));
+        return true;
+    }
+    return false;
+}
+
 int hm_health_wait_and_print(struct hm_invocation *invocation, const struct hm_message *request,
                              struct hm_message *reply, struct hm_change_effect *effect,
                              const struct hm_named_drains *skipped, const char *subject,
@@ -207,6 +236,11 @@ int hm_health_wait_and_print(struct hm_invocation *invocation, const struct hm_m
         hm_print_error("--wait-healthy timed out after %g s. The change remains in effect; run "
                        "`hivemind services` to see the current health",
                        wait_ms / 1000.0);
+        return EXIT_FAILED;
+    }
+    bool is_forced =
+        request->kind == HM_MSG_announce && hm_invocation_option(invocation, HM_KEY_FORCE_CHANGE);
+    if (code == EXIT_OK && !is_forced && report_split_outage(effect, &selector)) {
         return EXIT_FAILED;
     }
     return code;

@@ -129,17 +129,17 @@ int hm_change_print(struct hm_invocation *invocation, const struct hm_message *r
     } else {
         print_line(report, subject, what);
     }
-    hm_change_effect_warn(effect);
+    int code = hm_change_effect_report(effect);
     if (is_propagated(report)) {
         if (report->reason.size) {
             hm_print_error("warning: %.*s", HM_TEXT(report->reason));
         }
-        return EXIT_OK;
+        return code;
     }
     if (!invocation->options.json) {
         report_failure(&invocation->client, report);
     }
-    return is_harmless_delay(request, report) ? EXIT_OK
+    return is_harmless_delay(request, report) ? code
                                               : hm_status_exit_code((enum hm_status)report->status);
 }
 
