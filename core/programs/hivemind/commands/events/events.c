@@ -373,6 +373,9 @@ static void print_event(const struct hm_invocation *invocation, const struct hm_
     bool is_wanted =
         hm_event_hosts_wants(&own->hosts, event, &body, hm_invocation_option(invocation, 'H'),
                              hm_invocation_option(invocation, 'S'));
+    if (is_new && own->watches_problems) {
+        hm_problem_watch_note_event(&own->problem_watch, &own->hosts);
+    }
     if (!is_new || !is_wanted || !is_selected(invocation, event, &body)) {
         return;
     }

@@ -90,7 +90,9 @@ static void update_levels(struct hm_problem_watch *watch, json_t *listed, hm_ms 
     json_t *problem;
     json_object_foreach(listed, id, problem) {
         if (may_start(watch, problem)) {
-            hm_problem_levels_observe(&watch->levels, id, choose_start_delay(problem));
+            const char *name = hm_problem_tracking_text(problem, "service");
+            uint64_t service = *name ? hm_event_hosts_service(name) : 0;
+            hm_problem_levels_observe(&watch->levels, id, service, choose_start_delay(problem));
         }
     }
     hm_problem_levels_advance(&watch->levels, elapsed_ms);
@@ -117,9 +119,8 @@ static void report_starts(const struct survey_round *round, json_t *listed)
     json_t *problem;
     json_object_foreach(listed, id, problem) {
         const struct hm_problem_level *level = hm_problem_levels_find(&round->watch->levels, id);
-        bool is_persistent = level && level->was_present && level->level >= 1;
-        if (is_persistent && !json_object_get(reported, id) &&
-            json_object_size(reported) < REPORTED_MAX) {
+        bool is_due = hm_problem_level_needs_alert(level) && may_start(round->watch, problem);
+        if (is_due && !json_object_get(reported, id) && json_object_size(reported) < REPORTED_MAX) {
             json_t *stored = json_copy(problem);
             json_object_del(stored, "detail");
             json_object_del(stored, "command");
@@ -172,6 +173,13 @@ static json_t *list_problems(struct hm_cluster_survey *survey)
     return listed;
 }
 
+void hm_problem_watch_note_event(struct hm_problem_watch *watch, const struct hm_event_hosts *hosts)
+{
+    HM_EACH(hosts->concerned, hosts->concerned_count, service) {
+        hm_problem_levels_note_change(&watch->levels, *service, hm_now_ms() - watch->surveyed_at);
+    }
+}
+
 void hm_problem_watch_poll(struct hm_problem_watch *watch, struct hm_client *client, bool may_end,
                            hm_problem_watch_report *report, void *context)
 {
@@ -196,6 +204,9 @@ void hm_problem_watch_poll(struct hm_problem_watch *watch, struct hm_client *cli
     watch->ending = json_object();
     watch->is_urgent = !may_end;
     report_starts(&round, listed);
+    report_starts(&round, watch->listed); /* the end of an outage can complete a series */
+    json_decref(watch->listed);
+    watch->listed = json_incref(listed);
     if (may_end) {
         report_ends(&round, &survey, listed);
     }
@@ -208,5 +219,6 @@ void hm_problem_watch_fini(struct hm_problem_watch *watch)
 {
     json_decref(watch->reported);
     json_decref(watch->ending);
+    json_decref(watch->listed);
     hm_problem_levels_fini(&watch->levels);
 }

@@ -3,6 +3,7 @@
 
 #include "core/programs/hivemind/commands/events/problem_levels.h"
 #include "core/programs/hivemind/framework/cli.h"
+#include "core/programs/hivemind/output/event_hosts.h"
 
 /* A zeroed struct with `modules` is a valid watch, which has reported nothing yet. The keys of the
  * objects are the IDs of problems (core/programs/hivemind/problems/problem_tracking.h). */
@@ -10,6 +11,7 @@ struct hm_problem_watch {
     const struct hm_control_sides *modules; /* borrowed */
     json_t *reported; /* the problems whose start was reported, without `detail` and `command` */
     json_t *ending;   /* for each unconfirmed end, the time of its first observation */
+    json_t *listed;   /* the problems of the last survey */
     struct hm_problem_levels levels;
     /* Set by the caller while the node may still replay old states of the cluster. Only the
      * problems of the node and of the control plane start then. */
@@ -23,6 +25,10 @@ struct hm_problem_watch {
  * includes this change. */
 typedef void hm_problem_watch_report(void *context, json_t *problem, bool has_started);
 
+/* Notes the time at which the services of the latest event of `hosts` have changed. Causes no
+ * survey. */
+void hm_problem_watch_note_event(struct hm_problem_watch *watch,
+                                 const struct hm_event_hosts *hosts);
 /* Surveys the cluster if a survey is due, and calls `report` for each confirmed change. A node that
  * does not respond is a problem too. No problem ends unless `may_end` is true. Does not invalidate
  * the client's last reply. */
