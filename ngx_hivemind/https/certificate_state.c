@@ -1,6 +1,6 @@
 /* Reports the state and problems of each certificate, for `hivemind https list`, `doctor` and
  * the web UI. */
-#include "core/wire/feature.h"
+#include "ngx_hivemind/https/certificate_expiry.h"
 #include "ngx_hivemind/https/certificate_orders.h"
 #include "ngx_hivemind/protocol/requests.h"
 
@@ -11,8 +11,6 @@
 #include <string.h>
 
 #define STATE_UNUSED "unused: no service has this virtual host"
-
-constexpr hm_ms OVERDUE_MS_MAX = 14 * (hm_ms)86'400'000;
 
 static bool is_announced(const struct hm_https *https, struct hm_bytes site)
 {
@@ -28,14 +26,21 @@ static bool is_retired(const struct hm_https *https, struct hm_bytes site)
            !hm_orders_is_wanted(https, site);
 }
 
-/* Returns the last part of a certificate's lifetime, in which its expiry is a problem. Renewal
- * begins at a third. */
-static hm_ms final_period(const struct hm_certificate_details *details)
+/* Returns the expiry time of the wildcard certificate that covers the site, or 0. */
+static hm_ms find_wildcard_expiry(const struct hm_https *https, struct hm_bytes site)
 {
-    return (details->until_ms - details->from_ms) / 6;
+    const uint8_t *dot = memchr(site.data, '.', site.size);
+    if (!dot || site.data[0] == '*') {
+        return 0;
+    }
+    HM_LOCAL(hm_buf, name);
+    HM_LOCAL_KEY(text);
+    hm_buf_printf(&name, "*%.*s", (int)(site.data + site.size - dot), (const char *)dot);
+    return hm_certificate_choose(https->writer->table, hm_buf_view(&name), &text);
 }
 
-/* Describes the certificate in `state`, and returns true if it has no problem. */
+/* Describes the certificate in `state`, and returns true if it has no problem. Replaces `details`
+ * if nginx serves another certificate for the site. */
 static bool describe_state(const struct hm_https *https, struct hm_bytes site,
                            struct hm_certificate_details *details, struct hm_buf *state)
 {
@@ -43,15 +48,16 @@ static bool describe_state(const struct hm_https *https, struct hm_bytes site,
     hm_ms now = hm_wall_ms(), until = hm_certificate_choose(https->writer->table, site, &text);
     /* The site's certificate has expired, and a wildcard certificate is served. */
     if (until > details->until_ms) {
-        details->from_ms = now;
-        details->until_ms = until;
+        hm_certificate_details(hm_buf_view(&text), details);
     }
     if (is_retired(https, site)) {
         hm_buf_append_text(state, STATE_UNUSED);
         return true;
     }
     hm_ms left = details->until_ms > now ? details->until_ms - now : 0;
-    bool ends = left < final_period(details);
+    bool is_near = hm_expiry_is_near(details, now);
+    bool has_successor = is_near && find_wildcard_expiry(https, site) > details->until_ms;
+    bool ends = left == 0 || (is_near && !has_successor);
     if (left == 0) {
         hm_buf_append_text(state, "has expired");
     } else if (!https->uses_certificates) {
@@ -61,6 +67,9 @@ static bool describe_state(const struct hm_https *https, struct hm_bytes site,
         hm_buf_printf(state, "expires in %u days", (unsigned)(left / 86400000));
     } else {
         hm_buf_append_text(state, is_announced(https, site) ? "served" : STATE_UNUSED);
+        if (has_successor) {
+            hm_buf_append_text(state, "; a wildcard certificate takes over at the expiry");
+        }
     }
     if (hm_orders_has_previous_issuer(https, site, details->until_ms)) {
         hm_buf_append_text(state, "; issued by a previous CA: to replace the certificate now, run "
@@ -70,7 +79,7 @@ static bool describe_state(const struct hm_https *https, struct hm_bytes site,
 }
 
 /* Returns true if nginx presents the wildcard certificate, which expires at `until_ms`, for the
- * site. */
+ * site, or soon will. */
 static bool uses_wildcard(const struct hm_https *https, struct hm_bytes site,
                           struct hm_bytes wildcard, hm_ms until_ms)
 {
@@ -83,7 +92,7 @@ static bool uses_wildcard(const struct hm_https *https, struct hm_bytes site,
     struct hm_certificate_details own;
     const struct hm_module_record *record = hm_https_find(https, HM_HTTPS_SITE, site);
     return !record || (hm_https_read_sealed(https, record->value, &own) &&
-                       own.until_ms < hm_min(until_ms, hm_wall_ms()));
+                       hm_expiry_needs_wildcard(&own, until_ms, hm_wall_ms()));
 }
 
 /* Returns true if a site depends on the certificate for `name`, which expires at `until_ms`. */
@@ -106,18 +115,20 @@ static bool awaits_replacement(const struct hm_https *https, struct hm_bytes sit
            !hm_https_find(https, HM_HTTPS_ORDER, site) && !hm_orders_lack_uacme(https, site);
 }
 
-/* Returns true if clients are refused, or soon will be. */
 static bool is_overdue(const struct hm_https *https, struct hm_bytes site,
                        const struct hm_certificate_details *details)
 {
     hm_ms now = hm_wall_ms();
-    /* Each reply from a node of release 2.1 would end the alert. */
-    if (hm_module_feature(https->ctx) < HM_FEATURE_3_0 ||
-        now + hm_min(final_period(details), OVERDUE_MS_MAX) <= details->until_ms) {
-        return false;
+    if (!hm_expiry_is_imminent(details, now)) {
+        return false; /* the context is expensive */
     }
-    return (details->until_ms <= now || !awaits_replacement(https, site)) &&
-           is_needed(https, site, details->until_ms);
+    const struct hm_expiry_context context = {
+        .feature = hm_module_feature(https->ctx),
+        .is_needed = is_needed(https, site, details->until_ms),
+        .awaits_replacement = awaits_replacement(https, site),
+        .wildcard_until_ms = find_wildcard_expiry(https, site),
+    };
+    return hm_expiry_is_overdue(details, &context, now);
 }
 
 /* The codes for the texts `state` and `fix`. */
@@ -181,11 +192,12 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
         HM_LOCAL(hm_buf, state);
         bool read = read_cached(https, &cache, record->value, &details);
         hm_buf_append_text(&state, read ? "" : HM_HTTPS_NOT_READABLE);
+        const struct hm_certificate_details own = details;
         bool is_healthy = read && describe_state(https, site, &details, &state);
         struct problem_codes codes = {
             .is_unreadable = !read,
             .is_only_expiring = read && https->uses_certificates && details.until_ms > hm_wall_ms(),
-            .is_overdue = read && is_overdue(https, site, &details),
+            .is_overdue = read && is_overdue(https, site, &own),
         };
         if (hm_https_is_exposed(https, site)) {
             codes.is_only_expiring = false;

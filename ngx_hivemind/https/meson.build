@@ -1,5 +1,5 @@
 # The certificate code of the node process. certificate.c uses the OpenSSL of a particular nginx, so it is compiled
 # together with the adapter.
 nginx_https_lib = static_library('hm_ngx_https',
-  'certificate_orders.c', 'certificate_records.c', 'certificate_state.c', 'order_slots.c',
+  'certificate_expiry.c', 'certificate_orders.c', 'certificate_records.c', 'certificate_state.c', 'order_slots.c',
   dependencies: [ngx_table, io, jansson, role_support], build_by_default: false)

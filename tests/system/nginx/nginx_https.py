@@ -52,10 +52,10 @@ for victim in sys.argv[2:]:
 class Authority:
     """Makes certificates with openssl, each with its key in one file."""
 
-    def __init__(self, directory):
+    def __init__(self, directory, name="Test authority"):
         self.dir = directory
         self.dir.mkdir()
-        self.run("req", "-x509", *self.key("root"), "-out", "root.pem", "-subj", "/O=Test authority/CN=root", "-days", "9")
+        self.run("req", "-x509", *self.key("root"), "-out", "root.pem", "-subj", f"/O={name}/CN=root", "-days", "9")
 
     def run(self, *arguments):
         subprocess.run(["openssl", *arguments], cwd=self.dir, check=True, capture_output=True)

@@ -21,11 +21,11 @@ def test_only_an_overdue_certificate_that_a_site_needs_is_a_problem():
         host, nginx = observer.add("h1", "host"), add_nginx(cluster, stack, "n1")
         authority = Authority(cluster.dir / "authority")
 
-        def upload(names, age_days, left_s):
+        def upload(names, age_days, left_s, issuer=authority):
             """Returns the expiry time as the subject of a problem."""
             start, end = time.gmtime(time.time() - age_days * DAY), time.gmtime(time.time() + left_s)
-            authority.make("site", *names)
-            path = authority.postdate("site", *(time.strftime("%Y%m%d%H%M%SZ", one) for one in (start, end)))
+            issuer.make("site", *names)
+            path = issuer.postdate("site", *(time.strftime("%Y%m%d%H%M%SZ", one) for one in (start, end)))
             until(f"{names} are added", lambda: "added a certificate" in https(nginx, "add", path))
             return time.strftime("%Y-%m-%dT%H:%M:%S", end)
 
@@ -66,4 +66,18 @@ def test_only_an_overdue_certificate_that_a_site_needs_is_a_problem():
         # In the last hour, the order fails.
         automatic = upload(["automatic.example"], 90, 1800)
         https(nginx, "remove", "shop.example")
+        expect((automatic, "automatic.example"), (wildcard, "*.wild.example"))
+
+        # A wildcard certificate takes over from a site's own certificate.
+        upload(["*.next.example"], 1, 89 * DAY)
+        upload(["ending.next.example"], 89, DAY)
+        upload(["ended.next.example"], 90, 4, Authority(cluster.dir / "previous", "Previous CA"))
+        for name in "ending", "ended":
+            announce(name, f"{name}.next.example")
+
+        def describe(site):
+            """Returns the columns of `https list` that follow the site's name."""
+            return next(line.split()[1:] for line in https(nginx, "list").splitlines() if line.startswith(site))
+        until("the wildcard is listed for the site", lambda: describe("ended.next.example") == describe("*.next.example"))
+        assert "takes over" in " ".join(describe("ending.next.example"))
         expect((automatic, "automatic.example"), (wildcard, "*.wild.example"))
