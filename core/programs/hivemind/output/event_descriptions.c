@@ -308,7 +308,8 @@ void hm_show_event_text(const struct hm_event_hosts *hosts, const struct hm_mess
         put_records(hosts, out, &body->records_changed);
         break;
     case HM_MSG_host_changed:
-        put_host_event(hosts, &body->host_changed.state.host, ": no instance has changed", out);
+        put_host_event(hosts, &body->host_changed.state.host,
+                       " has published its unchanged services", out);
         break;
     case HM_MSG_host_removed:
         put_host_event(hosts, &body->host_removed.host, "", out);

@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/programs/hivemind/output/json.h"
+#include "core/programs/hivemind/output/show.h"
 #include "core/service/availability_text.h"
 #include "core/service/check_failure.h"
 #include "core/service/tags.h"
@@ -25,7 +26,7 @@ static void write_service_tags(const struct hm_service *service, struct hm_buf *
 
 static void write_weight(const struct hm_service *service, struct hm_buf *out)
 {
-    hm_buf_printf(out, "%u", service->weight);
+    hm_buf_printf(out, "%u", service->weight / HM_SHOW_WEIGHT_UNIT);
 }
 
 static void write_vhosts(const struct hm_service *service, struct hm_buf *out)

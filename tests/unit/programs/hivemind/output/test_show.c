@@ -317,22 +317,22 @@ TEST(an_event_of_a_host_says_what_has_changed)
 {
     struct hm_service services[] = {
         {.name = hm_name_of("shop"), .port = 1, .checked = true, .health = HM_HEALTH_PASSING},
-        {.name = hm_name_of("blog"), .port = 2, .weight = 1},
+        {.name = hm_name_of("blog"), .port = 2, .weight = HM_SHOW_WEIGHT_UNIT},
     };
     const struct hm_member member = {.id = {{2}}, .name = hm_name_of("m2")};
     HM_LOCAL(hm_event_hosts, hosts);
     hm_event_hosts_note(&hosts, &member.id, &member.name);
     expect_change(&hosts, services, 1, nullptr, "shop:1 on m2: healthy");
     expect_change(&hosts, services, 2, nullptr, "blog:2 on m2: new -> healthy");
-    expect_change(&hosts, services, 2, nullptr, "m2: no instance has changed");
-    services[1].weight = 5;
+    expect_change(&hosts, services, 2, nullptr, "m2 has published its unchanged services");
+    services[1].weight = 5 * HM_SHOW_WEIGHT_UNIT;
     expect_change(&hosts, services, 2, "shop", "");
     services[0].health = hm_check_failure_of_status(500);
     services[1].draining = true;
     expect_change(&hosts, services, 2, "SHOP",
                   "shop:1 on m2: healthy -> failing (HTTP status 500)");
     services[0].health = hm_check_failure_of_exit_code(2);
-    services[1].weight = 7;
+    services[1].weight = 7 * HM_SHOW_WEIGHT_UNIT;
     expect_change(&hosts, services, 2, nullptr,
                   "shop:1 on m2: failing (exit status 2); blog:2 on m2: weight 5 -> 7");
     expect_change(&hosts, services + 1, 1, "shop", "shop:1 on m2: failing -> withdrawn");
