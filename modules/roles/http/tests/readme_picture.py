@@ -49,7 +49,7 @@ def take_picture(file):
         demo.bring_up(cluster, demo.Story())
         deploy_site(cluster)
         browser = stack.enter_context(contextlib.closing(Browser()))
-        browser.resize(1360, 1130)
+        browser.resize(1360, 1100)
         browser.open(f"http://{cluster.net}1:8610/")
         cluster.cli("control-1", "split", "cart", "v1=100", "v2=0")
         send_requests(cluster, HEALTHY_S)
