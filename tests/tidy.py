@@ -97,7 +97,7 @@ LAYERS = {
     **{layer: NGINX_BELOW + NGINX + NGINX_API[:min(i, 2)] for i, layer in enumerate(NGINX_API)},  # stream/ does not use http/
     "ngx_hivemind": NGINX_BELOW,
     "modules": FOUNDATION + [ABI, "core/private_api", "core/name_registry", "core/conf", IO[0]],
-    "modules/sites/files": FOUNDATION + [ABI, "core/conf", OUTPUT],
+    "modules/sites/files": FOUNDATION + [ABI, "core/conf", "core/state/membership/feature_hold.h", OUTPUT],
     "modules/sites": BELOW_CLI + [CLI, "ngx_hivemind/protocol"],
     "modules/roles/control": BELOW_CLI + [CLI, "modules/modules.h", "modules/sites"],
     "modules/roles/host": FOUNDATION + [ABI, "core/private_api", "core/conf", IO[0], "modules/modules.h", MODULE_LOADER,

@@ -7,6 +7,8 @@
 #include <hivemind/json.h>
 #include <hivemind/system.h>
 
+#include <string.h>
+
 constexpr json_int_t EXPIRY_S_MAX = 253'402'300'799; /* the end of the year 9999 */
 
 /* Returns a new object that maps each expiry time to the array of its overdue sites. */
@@ -45,10 +47,11 @@ void hm_certificate_problems_report(struct hm_bytes reply, struct hm_problem_lis
         if (json_array_size(sites) > 1) {
             hm_buf_printf(&names, " and %zu more", json_array_size(sites) - 1);
         }
+        bool has_expired = strcmp(expiry, HM_TIME_TEXT(hm_wall_ms())) <= 0; /* ISO 8601 */
         /* The expiry is the subject, so that removing a site neither ends nor repeats the alert. */
         hm_problem_add(list, HM_PROBLEM_CRITICAL, "certificate_expiring", expiry,
-                       "the certificate for %s is valid only until %s", hm_buf_text(&names),
-                       expiry);
+                       "the certificate for %s %s %s", hm_buf_text(&names),
+                       has_expired ? "expired at" : "is valid only until", expiry);
         hm_problem_set_detail(list, "clients refuse an expired certificate. Correct the cause of "
                                     "the failed renewal, or upload a new certificate");
         hm_problem_set_command(list, nullptr, "hivemind https list");

@@ -115,12 +115,16 @@ static void write_warnings(const json_t *warnings, size_t service_count, struct 
 }
 
 enum hm_severity hm_headline_write(const struct hm_cluster_survey *survey, const json_t *problems,
-                                   struct hm_buf *out)
+                                   const char *site_warning, struct hm_buf *out)
 {
     const size_t service_count = survey->services.service_count;
     if (has_value(json_array_get(problems, 0), "severity", "critical")) {
         write_outage(problems, out);
         return HM_SEVERITY_CRITICAL;
+    }
+    if (site_warning) {
+        hm_buf_append_text(out, site_warning);
+        return HM_SEVERITY_WARNING;
     }
     json_auto_t *warnings = select_problems(problems, "severity", "warning");
     bool has_warnings = json_array_size(warnings) > 0;

@@ -26,7 +26,6 @@ struct sites_request {
     const struct hm_listed_site *detailed; /* null: the request is for all sites */
     struct hm_cluster_survey survey;
     struct hm_site_report report;
-    json_t *certificates; /* null: unknown */
 };
 
 static void free_request(void *own)
@@ -36,20 +35,9 @@ static void free_request(void *own)
     hm_site_report_fini(&request->report);
     hm_cluster_survey_fini(&request->survey);
     hm_site_operation_fini(&request->operation);
-    json_decref(request->certificates);
 }
 
 /* ---- the response ---- */
-
-static json_t *describe_site(const struct sites_request *request,
-                             const struct hm_listed_site *entry)
-{
-    json_t *site = hm_site_report_describe(&request->report, entry);
-    json_object_set_new(
-        site, "certificate",
-        hm_site_certificates_describe(request->certificates, entry->site.name, hm_wall_ms()));
-    return site;
-}
 
 static json_t *list_sites(const struct sites_request *request)
 {
@@ -58,7 +46,7 @@ static json_t *list_sites(const struct sites_request *request)
     size_t working_count = 0;
     size_t other_count = 0;
     HM_EACH(inventory->entries, inventory->count, entry) {
-        json_auto_t *site = describe_site(request, entry);
+        json_auto_t *site = hm_site_report_describe(&request->report, entry, hm_wall_ms());
         bool works = hm_severity_parse(hm_json_text_at(site, "severity")) == HM_SEVERITY_OK;
         size_t *count = works ? &working_count : &other_count;
         if (++*count <= SITES_MAX) {
@@ -71,7 +59,7 @@ static json_t *list_sites(const struct sites_request *request)
 
 static json_t *describe_details(const struct sites_request *request)
 {
-    json_t *site = describe_site(request, request->detailed);
+    json_t *site = hm_site_report_describe(&request->report, request->detailed, hm_wall_ms());
     json_object_set_new(site, "rules",
                         hm_site_inventory_describe(&request->operation.inventory, request->detailed,
                                                    request->report.guards));
@@ -111,7 +99,7 @@ static void continue_survey(struct hm_http_call *call, const struct hm_message *
         return;
     }
     if (request->report.proxies == HM_PROXIES_ABSENT) {
-        request->certificates = json_object();
+        request->report.certificates = json_object();
     }
     respond_sites(call);
 }
@@ -178,7 +166,7 @@ static void get_page_sites(struct hm_http_call *call, const struct hm_message *r
         continue_survey(call, reply);
     } else {
         if (reply->kind == HM_MSG_answer && reply->answer.status == HM_OK) {
-            request->certificates = hm_site_certificates_read(reply->answer.data);
+            request->report.certificates = hm_site_certificates_read(reply->answer.data);
         }
         respond_sites(call);
     }

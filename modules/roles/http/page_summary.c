@@ -1,27 +1,18 @@
 /* GET /ui/summary: what the web UI shows above its lists, and the machines that are missing. */
 #include "core/programs/hivemind/problems/cluster_problems.h"
 #include "core/programs/hivemind/problems/failed_nodes.h"
+#include "core/programs/hivemind/problems/proxy_state.h"
+#include "core/programs/hivemind/problems/voter_state.h"
+#include "modules/roles/http/api.h"
 #include "modules/roles/http/headline.h"
 #include "modules/roles/http/route_table.h"
 #include "modules/roles/http/survey_request.h"
+#include "modules/sites/files/site_operation.h"
 
 #include <hivemind/json.h>
 #include <hivemind/system.h>
 
 /* ---- the quorum ---- */
-
-/* Only a leader tracks its followers. Without a leader, the failure detector decides. */
-static bool is_reachable(const struct hm_cluster_survey *survey,
-                         const struct hm_control_node *voter)
-{
-    if (voter->known) {
-        return voter->responsive;
-    }
-    const struct hm_member_view *view =
-        HM_FIND(survey->members.members, survey->members.members_count, one,
-                hm_id_equal(&one->member.id, &voter->id));
-    return view && hm_member_view_is_alive(view);
-}
 
 /* Returns null if no control node has responded. */
 static json_t *describe_quorum(const struct hm_cluster_survey *survey)
@@ -33,7 +24,9 @@ static json_t *describe_quorum(const struct hm_cluster_survey *survey)
         return json_null();
     }
     const size_t majority = voters / 2 + 1;
-    size_t reachable = HM_SUM(nodes, count, node, node->voting && is_reachable(survey, node));
+    size_t reachable =
+        HM_SUM(nodes, count, node,
+               node->voting && hm_voter_state_find(survey, node) != HM_VOTER_UNREACHABLE);
     const struct hm_control_node *leader = HM_FIND(nodes, count, node, node->leads);
     bool has_quorum = hm_cluster_survey_has_quorum(survey) && reachable >= majority;
     if (!has_quorum) {
@@ -43,6 +36,21 @@ static json_t *describe_quorum(const struct hm_cluster_survey *survey)
                      hm_json_number(reachable), "tolerated_failures",
                      has_quorum ? hm_json_number(reachable - majority) : json_null(), "leader",
                      has_quorum && leader ? leader->name.text : nullptr);
+}
+
+/* Lists the control nodes that GET /members calls alive, although they are not known to respond. */
+static json_t *list_silent_voters(const struct hm_cluster_survey *survey)
+{
+    json_t *list = json_array();
+    HM_EACH(survey->members.members, survey->members.members_count, view) {
+        const enum hm_voter_state state = hm_voter_state_of_member(survey, view);
+        if (state != HM_VOTER_REACHABLE) {
+            json_array_append_new(
+                list, json_pack("{s:o, s:s}", "name", hm_json_name(&view->member.name), "state",
+                                state == HM_VOTER_UNREACHABLE ? "unreachable" : "unconfirmed"));
+        }
+    }
+    return list;
 }
 
 /* ---- services and machines ---- */
@@ -118,24 +126,93 @@ static json_t *list_missing_nodes(struct hm_cluster_survey *survey, uint64_t now
 
 /* ---- the route ---- */
 
-static void get_page_summary(struct hm_http_call *call, const struct hm_message *reply)
+struct summary_request {
+    struct hm_cluster_survey survey;
+    bool reads_sites; /* the survey is complete, and has found no nginx */
+    struct hm_site_operation sites;
+};
+
+static void free_request(void *own)
 {
-    struct hm_cluster_survey *survey = hm_http_survey_run(call, reply);
-    if (!survey) {
-        return;
+    struct summary_request *request = own;
+    hm_cluster_survey_fini(&request->survey);
+    hm_site_operation_fini(&request->sites);
+}
+
+/* Returns a static text, or null if no declared site lacks an nginx. */
+static const char *describe_unserved_sites(const struct hm_site_operation *sites)
+{
+    if (sites->status != HM_OK) {
+        return "cannot query the declared sites";
     }
+    const struct hm_site_inventory *inventory = &sites->inventory;
+    if (HM_FIND(inventory->entries, inventory->count, entry, hm_listed_site_is_declared(entry))) {
+        return "no nginx node serves the declared sites";
+    }
+    return nullptr;
+}
+
+static void respond_summary(struct hm_http_call *call)
+{
+    struct summary_request *request = call->own;
+    struct hm_cluster_survey *survey = &request->survey;
     HM_LOCAL(hm_buf, headline);
     const uint64_t now_ms = hm_wall_ms();
     json_t *problems = hm_cluster_problems_list(survey, now_ms);
-    enum hm_severity severity = hm_headline_write(survey, problems, &headline);
+    enum hm_severity severity =
+        hm_headline_write(survey, problems, describe_unserved_sites(&request->sites), &headline);
     json_t *services = json_object();
     add_service_problems(problems, services);
     json_t *missing = list_missing_nodes(survey, now_ms, services);
     hm_http_respond(call, 200,
-                    json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "severity",
+                    json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o}", "severity",
                               hm_severity_name(severity), "headline",
                               hm_json_text(hm_buf_view(&headline)), "problems", problems, "quorum",
-                              describe_quorum(survey), "services", services, "missing", missing));
+                              describe_quorum(survey), "services", services, "missing", missing,
+                              "silent_voters", list_silent_voters(survey)));
+}
+
+static void read_sites(struct hm_http_call *call)
+{
+    struct summary_request *request = call->own;
+    struct hm_site_query query;
+    if (hm_site_operation_next(&request->sites, &query)) {
+        hm_http_query_role(call, "control", query.number, query.body, query.wait_ms);
+    } else {
+        respond_summary(call);
+    }
+}
+
+static void add_page(struct hm_http_call *call, const struct hm_instances_reply *page)
+{
+    struct summary_request *request = call->own;
+    hm_service_survey_add_page(&request->survey.services, page);
+}
+
+static void get_page_summary(struct hm_http_call *call, const struct hm_message *reply)
+{
+    if (!reply) {
+        call->own = hm_arena_alloc(&call->arena, 1, sizeof(struct summary_request));
+        call->free_user_data = free_request;
+    }
+    struct summary_request *request = call->own;
+    if (reply && request->reads_sites) {
+        HM_ASSERT(reply->kind == HM_MSG_answer);
+        hm_site_operation_input(&request->sites, &reply->answer);
+        read_sites(call);
+        return;
+    }
+    if (!hm_http_survey_continue(call, reply, &request->survey, add_page)) {
+        return;
+    }
+    request->reads_sites = hm_cluster_survey_has_quorum(&request->survey) &&
+                           hm_proxy_state_find(&request->survey, hm_wall_ms()) == HM_PROXIES_ABSENT;
+    if (request->reads_sites) {
+        request->sites.verb = HM_SITE_VERB_READ;
+        read_sites(call);
+    } else {
+        respond_summary(call);
+    }
 }
 
 const struct hm_http_route hm_http_get_page_summary = {
@@ -149,7 +226,7 @@ const struct hm_http_route hm_http_get_page_summary = {
     .answer =
         "{\"severity\": \"ok\", \"headline\": \"Healthy: 1 service\", \"problems\": [], "
         "\"quorum\": {\"voters\": 1, \"reachable\": 1, \"tolerated_failures\": 0, \"leader\": "
-        "\"a\"}, \"services\": {}, \"missing\": []}",
+        "\"a\"}, \"services\": {}, \"missing\": [], \"silent_voters\": []}",
     .varying = "services",
     .nullable = "quorum tolerated_failures leader",
 };

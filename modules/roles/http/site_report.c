@@ -2,6 +2,12 @@
 
 #include "core/programs/hivemind/output/json.h"
 #include "core/service/availability_text.h"
+#include "modules/roles/http/site_certificates.h"
+#include "modules/sites/files/guard_support.h"
+
+#include <hivemind/json.h>
+
+#include <string.h>
 
 static constexpr size_t INSTANCES_MAX = 200; /* listed for each service of a site */
 
@@ -78,6 +84,8 @@ void hm_site_report_fini(struct hm_site_report *report)
     json_decref(report->service_positions);
     json_decref(report->instances);
     json_decref(report->errors);
+    json_decref(report->certificates);
+    hm_buf_fini(&report->guard_warning);
     hm_arena_fini(&report->arena);
 }
 
@@ -130,6 +138,9 @@ void hm_site_report_add_survey(struct hm_site_report *report, struct hm_cluster_
 {
     const struct hm_bytes errors = survey->service_errors;
     report->proxies = hm_proxy_state_find(survey, now_ms);
+    bool has_all_members = survey->control.reporter.size > 0 && !survey->errors[HM_SURVEY_MEMBERS];
+    hm_guard_support_read_members(has_all_members ? &survey->members : nullptr,
+                                  &report->guard_warning);
     report->has_instances = !survey->errors[HM_SURVEY_SERVICES];
     report->errors =
         errors.size ? json_loadb((const char *)errors.data, errors.size, 0, nullptr) : nullptr;
@@ -206,12 +217,16 @@ static struct state judge_path(const struct hm_site_report *report,
 /* A site whose root works is at most degraded. */
 static struct state judge_site(const struct hm_site_report *report,
                                const struct hm_listed_site *entry,
-                               const struct hm_name_rules *rules)
+                               const struct hm_name_rules *rules, const json_t *certificate)
 {
     if (entry->source == HM_SITE_SOURCE_RESERVED) {
         return (struct state){HM_SEVERITY_INFO, "reserved", "its instances were deregistered"};
     }
     const struct state root = judge_path(report, rules, hm_bytes_of_text("/"));
+    bool has_expired = strcmp(hm_json_text_at(certificate, "state"), "expired") == 0;
+    if (has_expired && root.severity != HM_SEVERITY_CRITICAL) {
+        return (struct state){HM_SEVERITY_CRITICAL, "certificate expired", "clients refuse HTTPS"};
+    }
     if (root.severity != HM_SEVERITY_OK) {
         return root;
     }
@@ -253,7 +268,7 @@ static json_t *describe_path(const struct hm_site_report *report, const struct h
 }
 
 json_t *hm_site_report_describe(const struct hm_site_report *report,
-                                const struct hm_listed_site *entry)
+                                const struct hm_listed_site *entry, uint64_t now_ms)
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_name_rules rules = hm_site_inventory_rules(report->inventory, entry, &arena);
@@ -267,7 +282,14 @@ json_t *hm_site_report_describe(const struct hm_site_report *report,
             json_array_append_new(paths, describe_path(report, &rules, guard.prefix));
         }
     }
-    json_t *json = describe_state(judge_site(report, entry, &rules));
+    json_t *certificate =
+        hm_site_certificates_describe(report->certificates, entry->site.name, now_ms);
+    json_t *json = describe_state(judge_site(report, entry, &rules, certificate));
+    json_object_set_new(json, "certificate", certificate);
+    json_object_set_new(json, "guard_warning",
+                        hm_guard_support_is_needed(&rules, report->guards)
+                            ? hm_json_text(hm_buf_view(&report->guard_warning))
+                            : json_string(""));
     json_object_update_new(json,
                            json_pack("{s:o, s:s, s:b, s:o}", "name", hm_json_text(entry->site.name),
                                      "source", hm_site_source_name(entry->source), "private_name",

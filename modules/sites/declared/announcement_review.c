@@ -6,7 +6,7 @@
 #include "core/state/sites/declared_guards.h"
 #include "core/state/sites/declared_sites.h"
 #include "core/wire/setting_review.h"
-#include "modules/sites/declared/guard_support.h"
+#include "modules/sites/files/guard_support.h"
 #include "modules/sites/files/site_file.h"
 
 #include <hivemind/records.h>

@@ -4,8 +4,8 @@
 #include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
 #include "core/programs/hivemind/framework/reviews.h"
 #include "modules/sites/commands.h"
-#include "modules/sites/declared/guard_support.h"
 #include "modules/sites/declared/site_arguments.h"
+#include "modules/sites/files/guard_support.h"
 #include "modules/sites/files/redirect_loops.h"
 #include "modules/sites/files/site_operation.h"
 #include "modules/sites/nginx_report.h"
@@ -333,8 +333,7 @@ static bool add_guard_rows(struct hm_cli *cli, const json_t *all_guards,
     return true;
 }
 
-/* Returns true if the rows show guards. */
-static bool add_rows(struct hm_cli *cli, const struct hm_site_inventory *inventory,
+static void add_rows(struct hm_cli *cli, const struct hm_site_inventory *inventory,
                      const json_t *guards, const struct hm_listed_site *entry, bool shows_options)
 {
     HM_LOCAL(hm_arena, arena);
@@ -350,7 +349,7 @@ static bool add_rows(struct hm_cli *cli, const struct hm_site_inventory *invento
                       is_reserved ? " (reserved)" : "");
     }
     if (add_guard_rows(cli, guards, &rules, hm_buf_text(&backend), shows_options)) {
-        return true;
+        return;
     }
     add_row(cli, &rules, hm_bytes_of_text(""), hm_buf_text(&backend));
     if (shows_options) {
@@ -369,29 +368,16 @@ static bool add_rows(struct hm_cli *cli, const struct hm_site_inventory *invento
             add_option_cells(cli, &rules, route);
         }
     }
-    return false;
 }
 
-static void warn_of_unenforced_guards(struct hm_client *client)
+static void query_guard_warning(struct hm_client *client, struct hm_buf *warning)
 {
     HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_buf, warning);
-    const struct hm_message query =
-        HM_MSG(members_query, .role = hm_name_of(HM_NGINX_ROLE), .all = true);
+    const struct hm_message query = hm_guard_support_make_query();
     struct hm_message reply;
-    if (hm_control_request(&client->control, &query, client->timeout_ms, HM_MSG_members_reply,
-                           &arena, &reply) != HM_OK) {
-        hm_print_error("warning: cannot list the nginx nodes; older releases enforce no guards");
-        return;
-    }
-    HM_AUTO_FREE struct hm_member **members = nullptr;
-    size_t count = 0;
-    HM_EACH(reply.members_reply.members, reply.members_reply.members_count, view) {
-        HM_APPEND(members, count) = &view->member;
-    }
-    if (hm_guard_support_write_warning(members, count, &warning)) {
-        hm_review_print_warnings(hm_buf_view(&warning));
-    }
+    enum hm_status status = hm_control_request(&client->control, &query, client->timeout_ms,
+                                               HM_MSG_members_reply, &arena, &reply);
+    hm_guard_support_read_members(status == HM_OK ? &reply.members_reply : nullptr, warning);
 }
 
 static bool refuses_public_peers(const struct hm_site_inventory *inventory,
@@ -426,7 +412,12 @@ static int run_list(struct hm_cli *cli)
     if (code != EXIT_OK) {
         return code;
     }
+    HM_LOCAL(hm_buf, warning);
+    if (hm_guard_support_is_needed_by_any(inventory)) {
+        query_guard_warning(&cli->invocation->client, &warning);
+    }
     if (prints_json(cli)) {
+        hm_guard_support_add_warning(inventory, hm_buf_text(&warning), operation.result);
         hm_json_print(json_incref(operation.result));
         return EXIT_OK;
     }
@@ -438,13 +429,12 @@ static int run_list(struct hm_cli *cli)
         HM_FIND(inventory->entries, inventory->count, entry, hm_site_has_options(&entry->site));
     hm_cli_table(cli, shows_options ? all_headings : headings);
     json_auto_t *guards = hm_site_inventory_list_guards(inventory);
-    bool shows_guards = false;
     HM_EACH(inventory->entries, inventory->count, entry) {
-        shows_guards |= add_rows(cli, inventory, guards, entry, shows_options);
+        add_rows(cli, inventory, guards, entry, shows_options);
     }
     explain_private_names(inventory);
-    if (shows_guards) {
-        warn_of_unenforced_guards(&cli->invocation->client);
+    if (warning.size) {
+        hm_review_print_warnings(hm_buf_view(&warning));
     }
     return EXIT_OK;
 }

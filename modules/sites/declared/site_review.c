@@ -10,10 +10,10 @@
 #include "modules/sites/declared/decision_preview.h"
 #include "modules/sites/declared/effect_text.h"
 #include "modules/sites/declared/guard_review.h"
-#include "modules/sites/declared/guard_support.h"
 #include "modules/sites/declared/login_support.h"
 #include "modules/sites/declared/site_requests.h"
 #include "modules/sites/declared/upstream_review.h"
+#include "modules/sites/files/guard_support.h"
 #include "modules/sites/files/redirect_loops.h"
 
 #include <hivemind/dns_zones.h>

@@ -4,8 +4,10 @@ in the previous release."""
 import contextlib
 import http.client
 import http.server
+import json
 import subprocess
 import threading
+import urllib.request
 
 import pytest
 
@@ -115,10 +117,13 @@ def test_the_commands_that_state_guards_name_an_nginx_that_does_not_enforce_them
     with UpgradeCluster() as cluster:
         (node,) = cluster.add_controls(1, "control, dns, nginx")
         proxy = cluster.proxies[node]
+        api = f"127.0.0.1:{free_ports(1)[0]}"
+        web_ui = cluster.add_machine("ui", "host, http", f"http: {{listen: '{api}'}}")
         cluster.start_all()
         run_ok(node, "upgrade hold")
-        node.stop()
-        cluster.start_build(node, BUILD)
+        for daemon in node, web_ui:
+            daemon.stop()
+            cluster.start_build(daemon, BUILD)
         port, file = cluster.start_application("blog", node.address), node.dir / "sites.yaml"
         warning = f"nginx nodes that run an older release do not enforce guards: {proxy.name}."
 
@@ -128,9 +133,20 @@ def test_the_commands_that_state_guards_name_an_nginx_that_does_not_enforce_them
             assert all(done.returncode == 0 for done in results), results
             return [(done.stdout + done.stderr).count(warning) for done in results]
 
-        assert list_warnings("") == [0, 0, 0]
+        def get_json(path):
+            with urllib.request.urlopen(f"http://{api}/{path}") as response:
+                return json.load(response)
+
+        def list_warned_names():
+            lists = json.loads(node.cli("site list --format json").stdout), get_json("sites"), get_json("ui/sites")["sites"]
+            return [[site["name"] for site in sites if site["guard_warning"].startswith(warning)] for sites in lists]
+
+        assert list_warnings("") == [0, 0, 1], "the list also says that the private name refuses public peers"
         assert list_warnings("{prefix: /admin, allow: [private]}") == [1, 1, 1]
+        assert list_warned_names() == [[f"pr1.{ZONE}"]] * 3
+        assert [one["detail"] for one in get_json("problems") if one["kind"] == "older_release"] == [proxy.name]
         proxy.stop()
         cluster.start_build(proxy, BUILD)
         until("the cluster knows the new release", lambda: warning not in node.cli("site list").stderr, SETTLE_S)
         assert list_warnings("{prefix: /admin, allow: [10.0.0.1]}") == [0, 0, 0]
+        assert list_warned_names() == [[]] * 3

@@ -4,10 +4,13 @@
 #include "core/programs/hivemind/problems/failed_nodes.h"
 #include "core/programs/hivemind/problems/problem_tracking.h"
 #include "core/programs/hivemind/problems/undecided_rules.h"
+#include "core/programs/hivemind/problems/voter_state.h"
 #include "core/service/availability_text.h"
 #include "core/service/site_advice.h"
 #include "core/state/authorization/authorization.h"
 #include "core/state/membership/departures.h"
+#include "core/state/membership/feature_gate.h"
+#include "core/state/membership/feature_hold.h"
 #include "core/wire/node_conditions.h"
 
 #include <hivemind/json.h>
@@ -88,11 +91,28 @@ static void check_health(struct report *report)
         }
         hm_problem_set_command(&report->list, &report->own, "hivemind doctor");
     }
-    struct hm_bytes older = hm_status_field(&survey->status, "control.older");
-    if (older.size) {
+}
+
+/* Only a control node has the older members in its status, so the list of members decides. */
+static void check_releases(struct report *report)
+{
+    const struct hm_members_reply *all = &report->survey->members;
+    const struct hm_member_view *own =
+        HM_FIND(all->members, all->members_count, view,
+                hm_name_equal_nocase(&view->member.name, &report->own));
+    struct hm_outdated_members older = {};
+    HM_EACH(all->members, all->members_count, view) {
+        if (own &&
+            hm_member_supported_level(&view->member) < hm_member_supported_level(&own->member)) {
+            hm_outdated_members_add(&older, &view->member.name);
+        }
+    }
+    if (older.total) {
+        HM_LOCAL(hm_buf, names);
+        hm_outdated_members_print(&older, &names);
         hm_problem_list_add(&report->list, HM_PROBLEM_OLDER_RELEASE, "",
                             "some members run an older release");
-        hm_problem_set_detail(&report->list, "%.*s", HM_TEXT(older));
+        hm_problem_set_detail(&report->list, "%s", hm_buf_text(&names));
     }
 }
 
@@ -218,11 +238,18 @@ static void check_nodes(struct report *report)
     }
     HM_EACH(members->members, members->members_count, view) {
         const struct hm_name *name = &view->member.name;
-        if (contains_text(view->state, "suspect")) {
+        const enum hm_voter_state voter = hm_voter_state_of_member(report->survey, view);
+        if (contains_text(view->state, "suspect") || voter == HM_VOTER_UNREACHABLE) {
             hm_problem_list_add(&report->list, HM_PROBLEM_NODE_SUSPECT, name->text,
                                 "node %s does not respond", name->text);
             hm_problem_set_detail(
                 &report->list, "the control plane removes the node once the failure is confirmed");
+            hm_problem_set_command(&report->list, name, "hivemind doctor");
+        } else if (voter == HM_VOTER_UNCONFIRMED) {
+            hm_problem_list_add(&report->list, HM_PROBLEM_NODE_SUSPECT, name->text,
+                                "node %s may be down", name->text);
+            hm_problem_set_detail(&report->list,
+                                  "no leader confirms that this control node responds");
             hm_problem_set_command(&report->list, name, "hivemind doctor");
         }
     }
@@ -626,6 +653,7 @@ json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_
     report.list.source = HM_PROBLEM_SOURCE_NODE;
     check_reachability(&report);
     check_health(&report);
+    check_releases(&report);
     check_failing_roles(&report);
     check_queries(&report);
     report.list.source = HM_PROBLEM_SOURCE_MEMBERS;

@@ -28,7 +28,7 @@ function makeSiteDetails(site) {
     const address = `${site.certificate?.state === "valid" ? "https" : "http"}://${site.name}/`;
     return [makeFacts({State: makeState(site), Certificate: makeCertificate(site.certificate), Address: /^[\w.-]+$/.test(site.name) && make("a", {href: address}, address)}),
         make("div", {class: "columns"},
-            make("div", {}, make("h3", {}, "Paths and instances"), make("ul", {id: "site-paths"}, ...site.paths.map(path => makePathDetails(site, path))), makePrivateNote(site)),
+            make("div", {}, make("h3", {}, "Paths and instances"), make("ul", {id: "site-paths"}, ...site.paths.map(path => makePathDetails(site, path))), ...makeAccessNotes(site)),
             make("div", {id: "site-rules"}, make("h3", {}, "Rules"), makeRules(site.rules)))];
 }
 

@@ -25,7 +25,8 @@ class Source {
 
     get isOutdated() {
         const isLate = this.requestedAt && Date.now() - this.requestedAt > Math.max(SLOW_MS, 3 * this.durationMs);
-        return Boolean(this.updatedAt && (this.error || sources.status.error || isLate || Date.now() - this.updatedAt > AGE_MAX_MS));
+        const isNodeSilent = this !== sources.status && sources.status.isOutdated;
+        return Boolean(this.updatedAt && (this.error || isNodeSilent || isLate || Date.now() - this.updatedAt > AGE_MAX_MS));
     }
 
     get isCurrent() { return this.updatedAt > 0 && !this.isOutdated; }
@@ -100,7 +101,7 @@ async function readStatus() {
         readSources(...document.hidden && before ? ["summary"] : ["summary", "members", "sites", "site", "checks", ...ROLE_LISTS]);
     }
     if (!document.hidden || !before) readSources("services", "events"); // a host can push a change before its event
-    const isSame = before && ["name", "release", "epoch", "control.older"].every(key => before.details[key] === status.details[key]);
+    const isSame = before && ["name", "release", "epoch"].every(key => before.details[key] === status.details[key]);
     return isSame ? before : status;
 }
 

@@ -82,7 +82,7 @@ function showFacts() {
     const facts = details && {
         Quorum: quorum ? describeQuorum(quorum) : "unknown",
         Leader: quorum ? quorum.leader || "none" : "",
-        Release: details.release + (details["control.older"] ? " (some nodes run an older release)" : ""),
+        Release: details.release + (summary?.problems.some(one => one.kind === "older_release") ? " (some nodes run an older release)" : ""),
         Zones: sources.zones.value.map(one => one.zone).join(", "),
         Datasets: sources.datasets.value.map(one => one.dataset).join(", "),
         "Connected to": details.name,

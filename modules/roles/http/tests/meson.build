@@ -5,7 +5,7 @@ unit_tests += [
   ['http_permissions', files('test_http_permissions.c'), [http]],
   ['http_routes', files('test_http_routes.c'), [http]],
   ['http_server', files('test_http_server.c'), [http]],
-  ['page_states', files('test_page_states.c'), [http]],
+  ['page_states', files('test_page_states.c', '../../../commands/nginx/certificate_problems.c'), [http]],
 ]
 
 fuzzers += [

@@ -52,7 +52,7 @@ def company(node):
 def make_site(name, *paths, severity="ok", state="available", certificate=None):
     """A path is (prefix, service, clients)."""
     states = {"severity": severity, "state": state, "reason": ""}
-    return {"name": name, "source": "declared", "private_name": False, "certificate": certificate, **states, "rules": {"name": name}, "instances": {},
+    return {"name": name, "source": "declared", "private_name": False, "guard_warning": "", "certificate": certificate, **states, "rules": {"name": name}, "instances": {},
             "paths": [{"prefix": prefix, "service": service, "strip": False, "redirect": "", "clients": [clients], "login": "", **states}
                       for prefix, service, clients in paths]}
 
@@ -397,6 +397,36 @@ def test_a_list_that_hangs_is_not_green(node, browser):
     wait_for_text(browser, "sites", "Outdated since")
     assert not browser.run(HAS_GREEN_ICON) and "Outdated" not in browser.text("#services")
     assert browser.run(GREEN_MARKS.replace("'.mark'", "'#sites .mark'")) == 0 < browser.run(GREEN_MARKS)
+
+
+@with_page(company_with_sites)
+def test_nothing_is_green_while_the_status_is_late(node, browser):
+    browser.until(f"{READY} && !$('sites').hidden && {HAS_GREEN_ICON}")
+    node.stalled["/status"] = threading.Event()
+    wait_for_text(browser, "verdict", "The data has been outdated since")
+    assert browser.run(GREEN_MARKS) == 0
+    node.stalled.pop("/status").set()
+    browser.until(f"{READY} && {HAS_GREEN_ICON}")
+
+
+def company_during_an_upgrade(node):
+    company_with_sites(node)
+    node.sites[0]["guard_warning"] = "edge-1 enforces no guards" + ", and the warning is long" * 10
+    node.silent_voters = [{"name": "control-3", "state": "unconfirmed"}]
+    node.problems.append({"kind": "older_release", "severity": "info", "title": "some members run an older release", "detail": "edge-1",
+                          "command": "", "node": "", "subject": ""})
+
+
+@with_page(company_during_an_upgrade)
+def test_the_page_shows_older_nodes_and_unconfirmed_voters(node, browser):
+    wait_for_text(browser, "facts", "older release")
+    wait_for_text(browser, "legend", "1 degraded")
+    assert browser.run("findMachine('control-3').words") == ["voter", "unconfirmed"]
+    wait_for_text(browser, "sites-list", "edge-1 enforces no guards")
+    assert browser.text("#sites-list").count("no guards") == 1
+    click(browser, "#sites a", "api.corp.internal")
+    wait_for_text(browser, "site-details", "edge-1 enforces no guards")
+    assert browser.run("document.documentElement.scrollWidth <= innerWidth")
 
 
 @with_page(company_with_sites)

@@ -1,9 +1,17 @@
 /* Tests the states that the node decides for the web UI. */
+#include "core/programs/hivemind/output/problem_list.h"
+#include "core/programs/hivemind/problems/cluster_problems.h"
+#include "core/wire/feature.h"
+#include "modules/commands/nginx/certificate_problems.h"
 #include "modules/roles/http/headline.h"
 #include "modules/roles/http/site_certificates.h"
+#include "modules/roles/http/site_report.h"
+#include "ngx_hivemind/protocol/requests.h"
 #include "tests/unit/test.h"
 
 #include <hivemind/json.h>
+
+#include <string.h>
 
 #define PROBLEM(kind, severity, subject)                                               \
     "{\"kind\": \"" kind "\", \"severity\": \"" severity "\", \"subject\": \"" subject \
@@ -23,7 +31,7 @@ static void expect_headline(enum hm_instance_condition condition, const char *pr
                                                      .instances = &instance, .instances_count = 1});
     json_auto_t *list = json_loads(problems, 0, nullptr);
     assert_non_null(list);
-    assert_int_equal(hm_headline_write(&survey, list, &headline), severity);
+    assert_int_equal(hm_headline_write(&survey, list, nullptr, &headline), severity);
     assert_string_equal(hm_buf_text(&headline), text);
 }
 
@@ -74,4 +82,142 @@ TEST(a_site_has_the_certificate_that_nginx_presents)
     expect_certificate(index, "new.test", "info", "pending");
     expect_certificate(index, "late.test", "warning", "valid");
     expect_certificate(nullptr, "a.example", "warning", "unknown");
+}
+
+/* Checks the titles of the problems of one kind, each followed by a semicolon. Frees `problems`. */
+static void expect_titles(json_t *problems, const char *kind, const char *expected)
+{
+    HM_LOCAL(hm_buf, titles);
+    for (size_t i = 0; i < json_array_size(problems); i++) {
+        const json_t *problem = json_array_get(problems, i);
+        if (strcmp(hm_json_text_at(problem, "kind"), kind) == 0) {
+            hm_buf_printf(&titles, "%s;", hm_json_text_at(problem, "title"));
+        }
+    }
+    json_decref(problems);
+    assert_string_equal(hm_buf_text(&titles), expected);
+}
+
+static struct hm_member_view make_member(uint8_t id, const char *name, struct hm_label *role,
+                                         uint32_t level)
+{
+    return (struct hm_member_view){.member = {.id = {{id}},
+                                              .name = hm_name_of(name),
+                                              .roles = role,
+                                              .roles_count = 1,
+                                              .feature = level},
+                                   .state = hm_bytes_of_text("alive")};
+}
+
+TEST(a_voter_is_not_alive_only_because_nobody_suspects_it)
+{
+    static const struct hm_control_sides modules;
+    struct hm_label role = {hm_name_of("control")};
+    struct hm_member_view members[] = {make_member(1, "c1", &role, HM_FEATURE_3_0),
+                                       make_member(2, "c2", &role, HM_FEATURE_3_0),
+                                       make_member(3, "c3", &role, HM_FEATURE_3_0)};
+    struct hm_control_node voters[] = {{.id = {{1}}, .voting = true},
+                                       {.id = {{2}}, .voting = true},
+                                       {.id = {{3}}, .voting = true}};
+    HM_LOCAL(hm_cluster_survey, survey);
+    survey.modules = &modules;
+    survey.members = (struct hm_members_reply){.members = members, .members_count = 3};
+    survey.control =
+        (struct hm_control_reply){.reporter = hm_name_of("c1"), .nodes = voters, .nodes_count = 3};
+    expect_titles(hm_cluster_problems_list(&survey, 0), "node_suspect", "");
+
+    voters[1].known = true;
+    expect_titles(hm_cluster_problems_list(&survey, 0), "node_suspect",
+                  "node c2 does not respond;");
+    members[1].state = hm_bytes_of_text("stopping");
+    expect_titles(hm_cluster_problems_list(&survey, 0), "node_suspect", "");
+
+    voters[1].known = false;
+    members[1].state = hm_bytes_of_text("suspect");
+    survey.control.status = HM_NO_QUORUM;
+    expect_titles(hm_cluster_problems_list(&survey, 0), "node_suspect",
+                  "node c2 does not respond;node c3 may be down;");
+
+    survey.control = (struct hm_control_reply){};
+    survey.errors[HM_SURVEY_CONTROL] = "timeout";
+    expect_titles(hm_cluster_problems_list(&survey, 0), "node_suspect",
+                  "node c1 may be down;node c2 does not respond;node c3 may be down;");
+}
+
+TEST(a_node_outside_the_control_plane_reports_an_older_release)
+{
+    static const struct hm_control_sides modules;
+    struct hm_label role = {hm_name_of("http")};
+    struct hm_member_view members[] = {make_member(1, "ui", &role, HM_FEATURE_3_0),
+                                       make_member(2, "other", &role, HM_FEATURE_3_0)};
+    struct hm_pair name = {hm_bytes_of_text("name"), hm_bytes_of_text("ui")};
+    HM_LOCAL(hm_cluster_survey, survey);
+    survey.modules = &modules;
+    survey.status = (struct hm_status_reply){.details = &name, .details_count = 1};
+    survey.members = (struct hm_members_reply){.members = members, .members_count = 2};
+    expect_titles(hm_cluster_problems_list(&survey, 0), "older_release", "");
+    members[1].member.feature--;
+    expect_titles(hm_cluster_problems_list(&survey, 0), "older_release",
+                  "some members run an older release;");
+}
+
+TEST(a_certificate_is_not_valid_until_a_past_time)
+{
+    struct hm_problem_list list;
+    hm_problem_list_init(&list);
+    hm_certificate_problems_report(
+        hm_bytes_of_text(
+            "[{\"site\": \"a.test\", \"ends\": 60, \"details\": {\"" HM_CERTIFICATE_KEY_OVERDUE
+            "\": true}},"
+            " {\"site\": \"b.test\", \"ends\": 32503680000, \"details\": "
+            "{\"" HM_CERTIFICATE_KEY_OVERDUE "\": true}}]"),
+        &list);
+    expect_titles(hm_problem_list_finish(&list), "certificate_expiring",
+                  "the certificate for a.test expired at 1970-01-01T00:01:00.000Z;"
+                  "the certificate for b.test is valid only until 3000-01-01T00:00:00.000Z;");
+}
+
+/* Describes the only site of a cluster whose only member is an nginx with this feature level. The
+ * site's certificate ends at 100 s. */
+static json_t *describe_site(const char *name, uint32_t level, uint64_t now_ms)
+{
+    struct hm_listed_site entry = {
+        .site = {.name = hm_bytes_of_text(name), .service = hm_name_of("web")},
+        .source = HM_SITE_SOURCE_ANNOUNCED};
+    const struct hm_site_inventory inventory = {.entries = &entry, .count = 1};
+    struct hm_label role = {hm_name_of("nginx")};
+    struct hm_member_view proxy = make_member(1, "w1", &role, level);
+    struct hm_domain vhost = {entry.site.name};
+    struct hm_instance_view instance = {
+        .service = entry.site.service, .vhosts = &vhost, .vhosts_count = 1};
+    HM_LOCAL(hm_cluster_survey, survey);
+    survey.control.reporter = hm_name_of("c1");
+    survey.members = (struct hm_members_reply){.members = &proxy, .members_count = 1};
+    HM_LOCAL(hm_site_report, report);
+    hm_site_report_init(&report, &inventory, nullptr);
+    hm_site_report_add_page(
+        &report, &(struct hm_instances_reply){.instances = &instance, .instances_count = 1});
+    hm_site_report_add_survey(&report, &survey, now_ms);
+    report.certificates = json_pack("{s:{s:i}}", name, "ends", 100);
+    return hm_site_report_describe(&report, &entry, now_ms);
+}
+
+TEST(a_site_with_an_expired_certificate_is_not_available)
+{
+    json_auto_t *before = describe_site("shop.example.org", HM_FEATURE_3_0, 99'000);
+    json_auto_t *after = describe_site("shop.example.org", HM_FEATURE_3_0, 100'000);
+    assert_string_equal(hm_json_text_at(before, "state"), "available");
+    assert_string_equal(hm_json_text_at(after, "state"), "certificate expired");
+    assert_string_equal(hm_json_text_at(after, "severity"), "critical");
+}
+
+TEST(a_restriction_that_an_older_nginx_ignores_has_a_warning)
+{
+    json_auto_t *ignored = describe_site("photos.home.arpa", HM_FEATURE_3_0 - 1, 0);
+    json_auto_t *enforced = describe_site("photos.home.arpa", HM_FEATURE_3_0, 0);
+    json_auto_t *unrestricted = describe_site("shop.example.org", HM_FEATURE_3_0 - 1, 0);
+    assert_non_null(
+        strstr(hm_json_text_at(ignored, "guard_warning"), "do not enforce guards: w1."));
+    assert_string_equal(hm_json_text_at(enforced, "guard_warning"), "");
+    assert_string_equal(hm_json_text_at(unrestricted, "guard_warning"), "");
 }

@@ -220,9 +220,29 @@ def test_the_loss_of_the_quorum_and_of_the_node(browser):
         browser.open(cluster.url)
         for element, text in ("verdict", "no quorum"), ("facts", "1 of 3 voters, lost"), ("services-list", "web"):
             wait_for_text(browser, element, text, 8)
+        browser.until("['control-2', 'control-3'].every(name => findMachine(name).mark != 'ok' && $('problems').innerText.includes(`node ${name}`))")
         cluster.kill("control-1")
         wait_for_text(browser, "verdict", "The data has been outdated since")
         assert browser.run(GREEN_MARKS) == 0
+
+
+def test_declared_sites_without_any_nginx_are_not_healthy():
+    with Cluster() as cluster:
+        port, api = free_ports(2)
+        node = cluster.add("a", port, "control, host, http", f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{api}'}}\n").start()
+        until("the node is a member", node.is_healthy)
+
+        def read_headline():
+            with urllib.request.urlopen(f"http://127.0.0.1:{api}/ui/summary") as response:
+                summary = json.load(response)
+            return summary["severity"], summary["headline"]
+
+        assert node.cli("announce", "web", "8081").returncode == 0
+        assert node.cli("announce", "web", "8080", "--vhost", "preview.example").returncode == 0
+        until("an undeclared name needs no nginx", lambda: read_headline() == ("ok", "Healthy: 1 service"))
+        (cluster.dir / "sites.yaml").write_text("sites: [{name: shop.example, service: web, allow: any}]")
+        assert node.cli("site apply", "--force", cluster.dir / "sites.yaml").returncode == 0
+        assert read_headline() == ("warning", "no nginx node serves the declared sites")
 
 
 def test_the_page_behind_a_tls_proxy(browser):
