@@ -3,6 +3,8 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 
+#include <string.h>
+
 static uint64_t hash_version(const struct hm_bytes *value)
 {
     return value ? hm_hash(0, *value) | 1 : 0;
@@ -51,6 +53,11 @@ void hm_dns_applied_set(struct hm_dns_applied_values *applied, struct hm_dns_val
                         size_t count)
 {
     HM_SORT(items, count, compare_keys);
+    /* A reload visits thousands of unchanged zones, whose new arrays would fragment the heap. */
+    if (count == applied->count && memcmp(items, applied->items, count * sizeof *items) == 0) {
+        hm_free(items);
+        return;
+    }
     hm_free(applied->items);
     applied->items = items;
     applied->count = count;

@@ -30,7 +30,7 @@ bool hm_dns_is_edit_since(const struct hm_dns_value_hashes *before,
 /* Like hm_dns_is_edit_since, for the item of `applied` with the key of `now`. */
 bool hm_dns_applied_has_edit(const struct hm_dns_applied_values *applied,
                              const struct hm_dns_value_hashes *now);
-/* Replaces the items, and takes ownership of `items`, which may be unsorted. */
+/* Replaces the items, and takes ownership of `items`, which may be unsorted but not empty. */
 void hm_dns_applied_set(struct hm_dns_applied_values *applied, struct hm_dns_value_hashes *items,
                         size_t count);
 void hm_dns_applied_write(const struct hm_dns_applied_values *applied, struct hm_buf *out);
