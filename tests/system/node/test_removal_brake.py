@@ -23,7 +23,7 @@ def test_the_brake_keeps_hosts_that_fail_together():
         hosts = []
         for number, own in enumerate(at, 1):
             # An address of its own, so that an answer tells the hosts apart.
-            text = "services:\n  - name: web\n    port: 8080\n"
+            text = "services:\n  - name: web\n    port: 8080\n    check: {none: true}\n"
             hosts.append(cluster.add(f"h{number}", own, "host", join + text,
                                      host=f"127.0.0.{number}").start())
         for node in (dns, *hosts):

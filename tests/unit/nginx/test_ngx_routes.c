@@ -418,12 +418,13 @@ static void declare_site(struct fixture *fixture, const char *name, const char *
 static bool allows_colleague(struct fixture *fixture, enum hm_route_kind kind)
 {
     struct hm_site site = {0};
+    HM_LOCAL(hm_parsed_allowlists, cache);
     (void)builder(fixture, "intra.example");
     hm_site_find(&fixture->table, kind,
                  hm_bytes_of_text(kind == HM_ROUTE_VHOST ? "intra.example" : "intra"), &site);
     return site.status == HM_OK &&
-           hm_site_allows(&(struct hm_parsed_allowlists){}, &site, NULL,
-                          &(struct hm_addr){.family = 4, .ip = {10, 1, 1, 1}}, false);
+           hm_site_allows(&cache, &site, NULL, &(struct hm_addr){.family = 4, .ip = {10, 1, 1, 1}},
+                          false);
 }
 
 TEST(rules_come_before_instances_and_are_counted, set_up, tear_down)

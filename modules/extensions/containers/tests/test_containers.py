@@ -188,7 +188,7 @@ def test_a_refused_container_is_announced_once_the_configuration_allows_it():
         until("the container has it", lambda: "managed by container shop-1" in node.cli("withdraw", "shop").stderr)
         assert "failing container shop-1" not in node.facts()
         result = node.cli("https list")
-        assert "install nginx and" in result.stderr, result
+        assert "If the cluster never had nginx, install it" in result.stderr, result
 
 
 def test_a_check_can_use_another_port_of_the_container():
