@@ -65,8 +65,14 @@ static ngx_http_request_body_filter_pt next_body_filter;
 
 static ngx_int_t filter_request_body(ngx_http_request_t *r, ngx_chain_t *part)
 {
-    /* HTTP/1 counts chunks in the first field, and the later versions in the second field. */
-    const off_t size = ngx_max(r->headers_in.content_length_n, r->request_body->received);
+#if nginx_version < 1019005 /* an error before the first byte would become status 500 */
+    if (part == nullptr) {
+        return next_body_filter(r, part);
+    }
+#endif
+    /* HTTP/1 counts chunks as the length, and may count their framing in `received`. */
+    const off_t received = r->http_version >= NGX_HTTP_VERSION_20 ? r->request_body->received : 0;
+    const off_t size = ngx_max(r->headers_in.content_length_n, received);
     /* For every HTTP version, `chunked` means an unknown length. */
     if (r->headers_in.chunked && exceeds_limit(r, ngx_http_hivemind_find_request_site(r), size)) {
         return drop_body(r, NGX_HIVEMIND_BODY_TOO_LARGE);

@@ -13,6 +13,7 @@ import zlib
 import pytest
 
 from cluster import DEADLINE_S, until
+from nginx_program import nginx_version
 from random_protocols import HEADERS, HTTP2_PREFACE, SETTINGS, encode_chunked, encode_frame, encode_head, encode_headers
 from site_cluster import start_application
 from site_proxy import announce
@@ -145,7 +146,8 @@ def test_an_upload_leaves_the_reserve(proxy, version, source):
 
 
 def test_a_declared_length_is_refused_immediately_and_is_no_error(proxy):
-    with proxy.send(f"PUT / HTTP/1.1\r\nHost: {HOST}\r\nContent-Length: {1 << 40}\r\n\r\n", source="127.0.0.1") as connection:
+    first_byte = "x" if nginx_version() < (1, 19, 5) else ""  # these versions let a module refuse no body before its first byte
+    with proxy.send(f"PUT / HTTP/1.1\r\nHost: {HOST}\r\nContent-Length: {1 << 40}\r\n\r\n{first_byte}", source="127.0.0.1") as connection:
         assert connection.recv(100).startswith(b"HTTP/1.1 413")
     assert upload(proxy, 5) == "200 5"
     assert 'hivemind_nginx_service_errors_total{service="files"} 0\n' in proxy.get("hivemind.localhost", Accept="text/plain")

@@ -44,10 +44,10 @@ http {
 """
 
 
-def send_request(port, path, headers):
+def send_request(port, path, headers, body=None):
     """Returns the status and the body."""
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, DEADLINE_S)) as connection:
-        connection.request("GET", path, headers=headers)
+        connection.request("GET", path, body, headers)
         response = connection.getresponse()
         return response.status, response.read().decode()
 
@@ -101,8 +101,8 @@ class TrafficProxy:
         finally:
             os.killpg(self.process.pid, signal.SIGCONT)
 
-    def get(self, host, path="/", headers=None):
-        return send_request(self.port, path, {"Host": host, **(headers or {})})
+    def get(self, host, path="/", headers=None, body=None):
+        return send_request(self.port, path, {"Host": host, **(headers or {})}, body)
 
     def get_for(self, client, host):
         """Sends a request as a load balancer with the PROXY protocol does. Returns the status."""
