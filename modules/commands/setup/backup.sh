@@ -5,9 +5,11 @@
 # HOST:DIRECTORY over ssh.
 # backup collect, backup copy: the two steps of `save`. hivemind-backup.service runs only the first step in its sandbox.
 # backup now: `save` for `hivemind backup`. Reads COPY_TO from the service's environment file, and reports success.
-# backup rows DIR: the last step of a restore from DIR. Recreates the datasets that were dropped, or whose only
-# replica was lost with this machine's disk, and imports their rows. Backups start only after this step, because earlier
-# backups would lack these rows.
+# backup restore DIR: the last step of a restore from DIR. Recreates the datasets of the restored cluster that were dropped
+# after the backup, or whose only replica was lost with this machine's disk, and imports their rows. Backups start only
+# after this step, because earlier backups would lack these rows.
+# backup rows DIR: continues that step. Also recreates the datasets that the step deferred, once the operator has dropped them.
+# backup rows DIR DATASET: restores only DATASET, even if the cluster does not have that dataset.
 set -eu
 umask 077
 here=/var/backups/hivemind
@@ -99,6 +101,7 @@ save_rows() {
         if [ ! -e "$here/failed.new" ] && gzip -t "$new" 2>/dev/null; then
             keep_larger "$here/store/$dataset.gz" "$new"
             mv "$new" "$here/store/$dataset.gz"
+            rm -f "$here/deferred-$dataset" "$here/recreating-$dataset"
         else
             rm -f "$here/failed.new" "$new"
             lost="$lost $dataset"
@@ -186,14 +189,39 @@ defer_dataset() {
     kept=$here/store/$dataset
     [ -e "$kept.gz" ] || { cp -p "$file" "$kept.new" && mv "$kept.new" "$kept.gz"; } ||
         fail "cannot copy the rows of dataset $dataset to $here. Check the free space of that disk, and repeat this command."
-    echo "  dataset $dataset returns with its replicas on $1. If these machines are permanently lost, run:"
+    echo "  dataset $dataset returns if its replicas on $1 still exist. If these machines are permanently lost, or the dataset was dropped after the backup, run:"
     printf '    %s && %s\n' "$2" "$again"
+}
+
+# Succeeds if a store node has seen that $dataset was dropped after the backup, so that no replica can return.
+was_dropped() { hivemind store status "$dataset" --format json 2>/dev/null | grep -q '"dropped": *true'; }
+
+# Drops $dataset in order to create it again. The file lets a repeated restore continue after the drop.
+drop_dataset() {
+    touch "$here/recreating-$dataset" || fail "cannot restore dataset $dataset: cannot create a file in $here"
+    hivemind store drop "$dataset" --yes >/dev/null 2>&1 || true
+}
+
+# Tries to create $dataset, and sets $why on failure. Sets $absent instead if the restored cluster does not have the
+# dataset: its dump is from before a drop, or is newer than the restored state.
+create_dataset() {
+    absent=
+    if [ -z "$requested" ] && [ ! -e "$here/deferred-$dataset" ] && [ ! -e "$here/recreating-$dataset" ]; then
+        why=$(hivemind store status 2>&1) || return 1
+        echo "$why" | awk -v name="$dataset" 'NR > 1 && $1 "" == name { found = 1 } END { exit !found }' || { absent=yes why= && return 1; }
+    fi
+    why=$(hivemind store create "$dataset" 2>&1 >/dev/null)
 }
 
 # Creates $dataset if it needs the rows of the backup. Returns 1 if it does not.
 prepare_dataset() {
     tries=0
-    until why=$(hivemind store create "$dataset" 2>&1 >/dev/null); do
+    until create_dataset; do
+        if [ -n "$absent" ] && [ "$(date +%s)" -ge "$followed_at" ]; then
+            echo "  dataset $dataset was not imported, because the restored cluster does not have it. If you need its rows of $(date -r "$file" '+%F %R'), and no machine has newer rows, run:"
+            printf '    %s %s\n' "$again" "$(quote "$dataset")"
+            return 1
+        fi
         roles=$(hivemind role list) || fail "cannot restore dataset $dataset: \`hivemind role list\` failed. Repeat this command."
         if ! echo "$roles" | grep -q '^store '; then
             defer_dataset "the machines that had the store role" "hivemind role add store"
@@ -210,14 +238,19 @@ prepare_dataset() {
             fi
             ;;
         esac
+        if [ -n "$offline" ] && [ $tries -lt 60 ] && was_dropped; then
+            drop_dataset
+            continue
+        fi
         # The restored node has a new ID, and needs a moment to reclaim a replica that is still on its disk.
         for replica in "/var/lib/hivemind/$node/store/$dataset"-????????????????.db; do
             if [ -e "$replica" ] && [ $tries -lt 10 ]; then offline=; fi
         done
         if others=$(list_other_replicas); then
             if [ -z "$others" ] && [ -n "$offline" ]; then
-                hivemind store drop "$dataset" --yes >/dev/null 2>&1 || true
+                drop_dataset
             elif [ -n "$others" ] && { [ -n "$offline" ] || [ "$(date +%s)" -ge "$detected_at" ]; }; then
+                touch "$here/deferred-$dataset" || fail "cannot restore dataset $dataset: cannot create a file in $here"
                 defer_dataset "$others" "hivemind store drop $dataset --yes"
                 return 1
             fi
@@ -232,6 +265,7 @@ restore_dataset() {
     begun=$here/rows-of-$dataset
     [ -e "$begun" ] || prepare_dataset || return 0
     touch "$begun" || fail "cannot restore dataset $dataset: cannot create a file in $here"
+    rm -f "$here/deferred-$dataset" "$here/recreating-$dataset"
     { gzip -dc "$file" | hivemind store import "$dataset" >/dev/null && gzip -t "$file"; } ||
         fail "dataset $dataset was only partly restored. Repeat this command, or to keep the dataset as it is, delete $begun first."
     rm "$begun"
@@ -244,10 +278,14 @@ restore_rows() {
     again="$(quote "$(realpath "$0")") rows $(quote "$dir")"
     node=$(hivemind control status --local --format json 2>/dev/null | sed -n 's/.*"reported_by": "\([A-Za-z0-9-]*\).*/\1/p')
     detected_at=$(($(date +%s) + 60)) # enough time for the cluster to detect the lost nodes
+    followed_at=$(($(date +%s) + 5))  # enough time for running store nodes to load the restored state
+    requested=${2:-}
+    [ -z "$requested" ] || [ -e "$dir/store/$requested.gz" ] || fail "cannot restore dataset $requested: $dir/store has no dump of that name"
     failed=
     for file in "$dir"/store/*.gz; do
         [ -e "$file" ] || break
         dataset=$(basename "$file" .gz)
+        [ "${requested:-$dataset}" = "$dataset" ] || continue
         (restore_dataset) || failed="$failed $dataset"
     done
     for dataset in $(hivemind store status 2>/dev/null | awk 'NR > 1 && $1 ~ /^[A-Za-z0-9-]+$/ { up[$1] += $3 != "gone" } END { for (name in up) if (!up[name]) print name }'); do
@@ -264,8 +302,9 @@ done
 mkdir -p "$here/store"
 exec 9>"$here.lock" # concurrent runs would share files; any user could lock a directory
 flock -w 60 9 || fail "another backup or restore is running on this machine. To stop a backup, run \`systemctl stop hivemind-backup\`."
-if [ "$1" = rows ]; then
-    restore_rows "$2"
+if [ "$1" = restore ]; then rm -f "$here"/deferred-*; fi # left by an earlier restore
+if [ "$1" = restore ] || [ "$1" = rows ]; then
+    restore_rows "$2" "${3:-}"
     systemctl enable --quiet --now hivemind-backup.timer 2>/dev/null || true # mask the timer to disable backups
     exit
 fi

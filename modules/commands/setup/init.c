@@ -272,7 +272,7 @@ static void report_restore(const char *socket)
 static int restore_rows(const struct hm_invocation *invocation)
 {
     const char *words[HM_COMMAND_ARGUMENTS_MAX] = {get_backup_path(invocation)};
-    return words[0] ? hm_become_script("backup", "rows", words) : EXIT_OK;
+    return words[0] ? hm_become_script("backup", "restore", words) : EXIT_OK;
 }
 
 static int run_init(struct hm_invocation *invocation)

@@ -62,9 +62,13 @@ static void check_dataset(struct hm_problem_list *list, const json_t *dataset)
         hm_problem_add(list, HM_PROBLEM_CRITICAL, "dataset_down", text, "dataset %s is lost", text);
         hm_problem_set_detail(
             list,
-            "all machines that have it are gone. If none returns, run on a control node "
+            "%s, run on a control node "
             "with backups: `hivemind store drop %s --yes && hivemind store create %s && "
             "gzip -dc /var/backups/hivemind/store/%s.gz | hivemind store import %s`",
+            json_is_true(json_object_get(dataset, "dropped"))
+                ? "it was dropped after the backup that was restored. To get its rows back"
+                : "all machines that had it are gone, or no longer have it, as after the restore "
+                  "of a backup from before `store drop`. If no replica returns",
             text, text, text, text);
     } else if (ready < hm_min(total, 2u)) {
         hm_problem_add(list, ready ? HM_PROBLEM_WARNING : HM_PROBLEM_CRITICAL,

@@ -5,6 +5,7 @@ module = {
     'clock_file.c',
     'commands.c',
     'control_side.c',
+    'drop_marker.c',
     'http_routes.c',
     'list_order.c',
     'messages.c',

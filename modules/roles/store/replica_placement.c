@@ -1,5 +1,6 @@
 /* Manages datasets and the placement of their replicas. Each dataset has a committed record. */
 #include "modules/roles/store/clock_file.h"
+#include "modules/roles/store/drop_marker.h"
 #include "modules/roles/store/replica_clock.h"
 #include "modules/roles/store/store.h"
 
@@ -232,6 +233,9 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
         remove_files(store, dataset, id_before);
     }
     HM_EACH(dataset->record.dataset.dropped, dataset->record.dataset.dropped_count, dropped) {
+        if (store->directory) {
+            hm_drop_marker_write(store->directory, &dataset->name, dropped->id);
+        }
         remove_files(store, dataset, dropped->id);
         print_path(store, &dataset->name, dropped->id, &path);
         /* The backup from a resync is kept until the dataset is dropped. */
@@ -714,13 +718,12 @@ static void return_to_dataset(struct hm_module_ctx *ctx, const struct hm_store_d
     }
 }
 
-bool hm_store_waits_to_return(struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset,
-                              const char *file)
+bool hm_store_is_file_of(const struct hm_store *store, const struct hm_store_dataset *dataset,
+                         const char *file)
 {
     HM_LOCAL(hm_buf, path);
-    print_path(hm_module_state(ctx), &dataset->name, dataset->record.dataset.id, &path);
-    return (uint64_t)hm_wall_ms() < dataset->returns_ms + DELAY_MS &&
-           has_store_member(ctx, &dataset->record.dataset) && strcmp(hm_buf_text(&path), file) == 0;
+    print_path(store, &dataset->name, dataset->record.dataset.id, &path);
+    return strcmp(hm_buf_text(&path), file) == 0;
 }
 
 void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
@@ -740,6 +743,12 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
         begin_draft(&draft, dataset);
         write_draft(ctx, &dataset->name, 0, &draft);
         return;
+    }
+    /* A dropped dataset is in use again if a restore has given it a running replica. */
+    bool is_in_use = dataset->is_ready || (now >= dataset->returns_ms &&
+                                           has_store_member(ctx, &dataset->record.dataset));
+    if (is_in_use) {
+        hm_drop_marker_remove(store->directory, &dataset->name, dataset->record.dataset.id);
     }
     if (dataset->own == count && count && store->directory) {
         return_to_dataset(ctx, dataset);
@@ -868,7 +877,10 @@ void hm_store_report_status(struct hm_module_ctx *ctx, struct hm_buf *out)
                 hm_buf_append_text(out, j ? "," : "");
                 describe_replica(ctx, dataset, j, out);
             }
-            hm_buf_append_text(out, is_unwritten(dataset) ? "],\"unwritten\":true}" : "]}");
+            bool was_dropped =
+                hm_drop_marker_exists(store->directory, &dataset->name, dataset->record.dataset.id);
+            hm_buf_printf(out, "]%s%s}", is_unwritten(dataset) ? ",\"unwritten\":true" : "",
+                          was_dropped ? ",\"dropped\":true" : "");
             before = ",";
         }
     }

@@ -256,9 +256,9 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job);
 void hm_store_retry_commands(struct hm_module_ctx *ctx);
 /* Replaces replicas that have been offline for a long time. */
 void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
-/* True if this node waits to become a replica of the dataset again, and `file` is its old file. */
-bool hm_store_waits_to_return(struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset,
-                              const char *file);
+/* Returns true if `file` belongs to the dataset: this node uses the file, or may reclaim it. */
+bool hm_store_is_file_of(const struct hm_store *store, const struct hm_store_dataset *dataset,
+                         const char *file);
 /* Returns the replication lag in milliseconds: how long this replica may have lacked a peer's
  * change. */
 uint64_t hm_store_delay_ms(const struct hm_store_dataset *dataset);

@@ -382,14 +382,33 @@ static void report_fault(struct hm_module_ctx *ctx, const struct hm_store_datase
     }
 }
 
-/* The fix that doctor suggests for a leftover file; `read` is a command that prints its rows. It
- * uses no pipe, so that the file is not deleted if `read` fails or is not installed. */
-#define LEFTOVER_FILE_FIX(read)                                                                    \
-    "a leftover file may contain rows that were never replicated. Importing them overwrites "      \
-    "newer rows with the "                                                                         \
-    "same "                                                                                        \
-    "keys; f=%s && " read " >/root/rows && hivemind store export %.*s >/root/before-$(date +%%s) " \
-    "&& hivemind store import %.*s </root/rows && rm \"$f\""
+/* The fix that doctor suggests for a leftover file; `read` is a command that prints its rows. The
+ * fix deletes the file only if `read` has succeeded (hence no pipe), and if the node still reports
+ * the file, which may have become a replica again. That check follows `store create`, because a
+ * node does not reclaim a file once another dataset has the name. */
+#define LEFTOVER_FILE_FIX(read)                                                               \
+    "a leftover file may contain rows that were never replicated. Importing them overwrites " \
+    "newer rows with the same keys; f=%s && d=%.*s && " read " >/root/rows && "               \
+    "(hivemind store status $d >/dev/null 2>&1 || hivemind store create $d) && "              \
+    "(hivemind status | grep -qE \"/$(basename \"$f\")'? && d=\" || "                         \
+    "! echo \"not a leftover file: $f\") && "                                                 \
+    "hivemind store export $d >/root/before-$(date +%%s) && "                                 \
+    "hivemind store import $d </root/rows && rm \"$f\""
+
+static void report_leftover_file(struct hm_module_ctx *ctx, const char *path)
+{
+    const char *file = strrchr(path, '/') + 1;
+    int name_size = (int)(strrchr(file, '-') ? strrchr(file, '-') - file : 0);
+    bool is_quarantined = strcmp(strrchr(file, '.'), "." HM_STORE_QUARANTINE) == 0;
+    char key[HM_NAME_MAX + 20];
+    snprintf(key, sizeof key, "failing dataset %.*s", name_size, file);
+    hm_module_status_field(
+        ctx, key,
+        is_quarantined ? LEFTOVER_FILE_FIX("cat \"$f\"")
+                       : LEFTOVER_FILE_FIX("sqlite3 -readonly \"$f\" \"SELECT json_object('put', "
+                                           "key, 'row', json(row)) FROM rows\""),
+        path, name_size, file);
+}
 
 /* Reports files with rows that belong to no dataset, for example because the dataset was
  * recreated while this node was offline. */
@@ -402,24 +421,12 @@ static void report_leftover_files(struct hm_module_ctx *ctx)
     (void)!glob(hm_buf_text(&pattern), GLOB_BRACE, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc && hm_module_has_state(ctx); i++) {
         const char *path = found.gl_pathv[i];
-        const char *file = strrchr(path, '/') + 1;
-        int name_size = (int)(strrchr(file, '-') ? strrchr(file, '-') - file : 0);
-        char key[HM_NAME_MAX + 20];
         const struct hm_store_dataset *dataset = store->datasets;
-        while (dataset && !(dataset->files ? strcmp(dataset->files->path, path) == 0
-                                           : hm_store_waits_to_return(ctx, dataset, path))) {
+        while (dataset && !hm_store_is_file_of(store, dataset, path)) {
             dataset = dataset->next;
         }
-        snprintf(key, sizeof key, "failing dataset %.*s", name_size, file);
         if (!dataset) {
-            bool is_quarantined = strcmp(strrchr(file, '.'), "." HM_STORE_QUARANTINE) == 0;
-            hm_module_status_field(
-                ctx, key,
-                is_quarantined
-                    ? LEFTOVER_FILE_FIX("cat \"$f\"")
-                    : LEFTOVER_FILE_FIX("sqlite3 -readonly \"$f\" \"SELECT json_object('put', "
-                                        "key, 'row', json(row)) FROM rows\""),
-                path, name_size, file, name_size, file);
+            report_leftover_file(ctx, path);
         }
     }
     globfree(&found);

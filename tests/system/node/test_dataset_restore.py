@@ -1,4 +1,4 @@
-"""`backup rows`, the last step of `hivemind restore`, with real nodes."""
+"""`backup restore`, the last step of `hivemind restore`, with real nodes."""
 
 import gzip
 import shutil
@@ -56,10 +56,10 @@ def test_a_restore_recreates_only_the_datasets_of_the_restoring_machine():
         assert hivemind("control", "rejoin", "--yes", "--force", "-c", other.file).returncode == 0
         assert hivemind("control", "restore", backup, "--replace", "--yes", "-c", restoring.file).returncode == 0
         until("c1 is restored", restoring.start().is_healthy)
-        done = run_as_on_machine(cluster, restoring, f'{SCRIPT} rows "{dumps.parent}"')
+        done = run_as_on_machine(cluster, restoring, f'{SCRIPT} restore "{dumps.parent}"')
         assert done.returncode == 1 and "line 1 was refused" in done.stderr and "these datasets: faulty." in done.stderr, done
         assert read_state(restoring, "faulty") == read_state(restoring, "local") == "open"
-        assert "dataset stopped returns with its replicas on c2." in done.stdout, done
+        assert "dataset stopped returns if its replicas on c2 still exist." in done.stdout, done
         assert "dataset unsaved has no running replica" in done.stdout, done
         assert (cluster.dir / "var/backups/hivemind/store/stopped.gz").exists(), "the next backup would lack the rows"
 
@@ -70,3 +70,67 @@ def test_a_restore_recreates_only_the_datasets_of_the_restoring_machine():
 
         other.start()
         until("the stopped replica returns with its newer row", lambda: read_state(restoring, "stopped") == "paid", 30)
+
+
+@pytest.mark.full
+@pytest.mark.needs("mounts")
+def test_a_restore_undoes_only_later_drops_and_deletes_no_live_file():
+    with Cluster() as cluster:
+        dumps = cluster.dir / "copy/store"
+        for directory in dumps, cluster.dir / "var", cluster.dir / "bin":
+            directory.mkdir(parents=True)
+        (cluster.dir / "bin/systemctl").symlink_to("/bin/true")
+        ports = free_ports(2)
+        restoring = cluster.add("c1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
+        until("c1 is healthy", restoring.is_healthy)
+
+        def create(dataset, state):
+            until(f"{dataset} is created", lambda: restoring.cli("store create", dataset).returncode == 0)
+            until(f"{dataset} has a row", lambda: restoring.cli("store set", dataset, "order", f"state={state}").returncode == 0)
+
+        def list_fixes():
+            lines = restoring.cli("status").stdout.splitlines()
+            return {line.split()[2].rstrip(":"): line.partition("; ")[2].replace("/root/", f"{cluster.dir}/")
+                    for line in lines if "a leftover file" in line}
+
+        for dataset in "live", "mistake", "recreated", "retired":
+            create(dataset, "open")
+            (dumps / f"{dataset}.gz").write_bytes(gzip.compress(run_ok(restoring, "store export", dataset).encode()))
+        run_ok(restoring, "store drop", "retired", "--yes")
+        other = cluster.add("c2", ports[1], "control, store", f"join: [127.0.0.1:{ports[0]}]\n").start()
+        for dataset in "mistake", "recreated":
+            until("c2 gets a replica", lambda: restoring.cli("store add", dataset, "c2").returncode == 0)
+        backup = dumps.parent / "control.backup"
+        run_ok(restoring, "control backup", backup)
+        for dataset in "mistake", "recreated":
+            run_ok(restoring, "store drop", dataset, "--yes")
+        for dataset in "later", "recreated":
+            create(dataset, "paid")
+        run_ok(restoring, "store set", "live", "order", "state=paid")
+        other.kill()
+        restoring.stop()
+        assert hivemind("control", "restore", backup, "--replace", "--yes", "-c", restoring.file).returncode == 0
+        restoring.start()
+
+        def has_reclaimed():
+            assert "live" not in list_fixes(), "the advice would delete a replica"
+            return restoring.facts().get("store.live") == "ready"
+
+        until("c1 reclaims its replica", has_reclaimed)
+        until("doctor names the drop", lambda: "dataset mistake is lost: it was dropped after the backup"
+              in hivemind("doctor", "-c", restoring.file).stdout, 60)
+        done = run_as_on_machine(cluster, restoring, f"{SCRIPT} restore {dumps.parent}")
+        assert done.returncode == 0 and read_state(restoring, "mistake") == read_state(restoring, "recreated") == "open", done
+        assert "retired" not in run_ok(restoring, "store status"), done
+        command, = (line for line in done.stdout.splitlines() if line.endswith(" retired"))
+        assert run_as_on_machine(cluster, restoring, command).returncode == 0 and read_state(restoring, "retired") == "open"
+
+        fixes = list_fixes()
+        assert sorted(fixes) == ["later", "recreated"], fixes
+        if shutil.which("sqlite3"):
+            (leftover,), (live,) = ((restoring.data / "store").glob(f"{dataset}-*.db") for dataset in ("later", "live"))
+            outdated = fixes["later"].replace(str(leftover), str(live)).replace("d=later", "d=live")
+            done = run_as_on_machine(cluster, restoring, outdated)
+            assert done.returncode and "not a leftover file" in done.stdout and live.exists(), done
+            done = run_as_on_machine(cluster, restoring, fixes["later"])
+            assert done.returncode == 0 and read_state(restoring, "later") == "paid" and not leftover.exists(), done

@@ -709,7 +709,7 @@ def test_a_replica_recovers_from_an_old_or_lost_disk():
         run(has_it, "set", "lone", "k", "v:=1")
         for is_dropped in False, True:
             has_it.kill()
-            until("doctor names a dataset without any replica", lambda: "dataset lone is lost: all machines that have it are gone"
+            until("doctor names a dataset without any replica", lambda: "dataset lone is lost: all machines that had it are gone"
                   in hivemind("doctor", "-c", other.file).stdout)
             assert f"replicas are offline. Start node {has_it.name}" in run(other, "create", "lone", code=1), "it would be empty"
             if is_dropped:
@@ -720,7 +720,7 @@ def test_a_replica_recovers_from_an_old_or_lost_disk():
         until("the machine names its file", lambda: "dataset lone: a leftover file" in hivemind("doctor", "-c", has_it.file).stdout)
         file, = (has_it.data / "store").glob("lone-*.db")
         fix = next(line.partition("; ")[2] for line in has_it.cli("status").stdout.splitlines() if str(file) in line)
-        (cluster.dir / "hivemind").write_text(f"#!/bin/sh\nexec {HIVEMIND} \"$@\" --socket {other.socket}\n")
+        (cluster.dir / "hivemind").write_text(f"#!/bin/sh\nexec {HIVEMIND} \"$@\" --socket {has_it.socket}\n")
         (cluster.dir / "hivemind").chmod(0o755)
         (cluster.dir / "rm").symlink_to(shutil.which("rm"))
         done = subprocess.run(["/bin/sh", "-c", fix.replace("/root/", f"{cluster.dir}/")], env={**ENVIRONMENT, "PATH": str(cluster.dir)}, check=False)
