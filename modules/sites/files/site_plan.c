@@ -121,6 +121,27 @@ static bool has_name(const struct hm_site_declaration *site, struct hm_bytes nam
                    hm_bytes_equal(redirect->name, name));
 }
 
+/* Deletes each restored site whose name is a redirect both on nginx and in `site`. A deletion by
+ * a command of its own would interrupt the redirect. */
+static void delete_renamed_sites(struct hm_site_plan *plan,
+                                 const struct hm_site_inventory *inventory,
+                                 const struct hm_site_file *file,
+                                 const struct hm_site_declaration *site)
+{
+    HM_EACH(site->redirects, site->redirects_count, redirect) {
+        const struct hm_listed_site *kept = find_kept(plan, redirect->name);
+        if (!kept || !hm_bytes_equal(kept->target, site->name)) {
+            continue;
+        }
+        const struct hm_listed_site *entry = hm_site_inventory_find(inventory, redirect->name);
+        if (hm_listed_site_is_declared(entry) &&
+            !HM_FIND(file->sites, file->count, other,
+                     hm_bytes_equal(other->name, redirect->name))) {
+            add_deletion(plan, entry);
+        }
+    }
+}
+
 static void prune_kept_sites(struct hm_site_plan *plan, const struct hm_site_inventory *inventory,
                              const struct hm_site_file *file, const struct hm_site_policy *policy)
 {
@@ -175,6 +196,9 @@ enum hm_status hm_site_plan_apply(struct hm_site_plan *plan,
             return HM_DENIED;
         }
         add_declaration(plan, entry, site);
+        if (!policy->prunes) {
+            delete_renamed_sites(plan, inventory, file, site);
+        }
     }
     if (policy->prunes) {
         prune_sites(plan, inventory, file, policy);
