@@ -38,6 +38,7 @@ state_sources = files(
   'sites/vhost_grants.c',
   'sites/vhost_reservations.c',
   'sites/waiting_claims.c',
+  'sites/undecided_services.c',
   'snapshot.c',
   'state.c',
   'view/conditional_write.c',

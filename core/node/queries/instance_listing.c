@@ -9,6 +9,7 @@
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/service/instance_pager.h"
+#include "core/state/sites/undecided_services.h"
 
 /* Timeout for a forwarded query; less than the local call's timeout. */
 #define FORWARD_WAIT_MS 2000u
@@ -191,7 +192,8 @@ static size_t answer_page_query(struct hm_node *node, const struct hm_request *r
 /* ---- unpaged queries ---- */
 
 /* Lists the instances of the node that was queried first, which may have forwarded the query. The
- * limits of a host bound the response. */
+ * limits of a host bound the response. Its `outages` are those of hm_undecided_services_list, so
+ * that a command needs no further query to learn of them. */
 static size_t answer_own_query(struct hm_node *node, const struct hm_request *request)
 {
     static const struct hm_instance_page_limits limits = {
@@ -206,8 +208,10 @@ static size_t answer_own_query(struct hm_node *node, const struct hm_request *re
     const struct hm_instances_page listed = list_instances(node, &selection, true, &limits, &page);
     struct hm_message reply = HM_MSG(instances_reply);
     reply.instances_reply = hm_instance_pager_expand(&listed, &page.arena);
+    const size_t rule_count = hm_undecided_services_list(&node->view->records, &service.name,
+                                                         &page.arena, &reply.instances_reply);
     hm_incoming_answer(node, request->token, &reply);
-    return page.work;
+    return page.work + rule_count * HM_LISTING_ITEM_WORK;
 }
 
 /* Returns true if a consumer serves a cached or superseded state. */

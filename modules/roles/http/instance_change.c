@@ -85,8 +85,7 @@ static void advance_change(struct hm_http_call *call)
         hm_change_effect_start_forecast(effect, &change->request, false);
         advance_change(call);
     } else if (effect->refusal.size) {
-        hm_http_refuse(call, 409, "%s. If the other instances are previews, set `force`",
-                       hm_buf_text(&effect->refusal));
+        hm_http_refuse(call, 409, "%s, set `force`", hm_buf_text(&effect->refusal));
     } else if (!change->response) {
         change->stage = REPORT;
         hm_buf_set(&call->sites, hm_buf_view(&change->sites));

@@ -117,6 +117,72 @@ def test_nginx_keeps_its_rules_until_the_operator_decides():
         assert unknown.returncode == 0 and "is not declared" in unknown.stdout, unknown
 
 
+def test_a_deployment_waits_for_the_decision_and_the_advice_keeps_renamed_sites():
+    token = "b" * 32
+    crm, crm2, docs, docs2 = (f"{label}.corp.internal" for label in ("crm", "crm2", "docs", "docs2"))
+    renamed = site(crm2, "crm", redirects=[crm]), site(docs, "docs")
+    with Sites(tokens={token: "write"}) as sites:
+        control, (first, second), proxies = sites.control, sites.hosts[:2], sites.proxies
+        old_port = start_application("v1")
+        announce(first, "cart", old_port, "--tag", "v1")
+        run_service(first, "blog", "--tag", "v1")
+        run_service(control, "crm")
+        for service in "shop", "crm", "docs":
+            run_service(first, service)
+        apply(control, OPEN_SHOP, site(CART, "cart"), site(BLOG, "blog"), site(crm, "crm"), site(docs2, "docs", redirects=[docs]))
+        run_ok(control, "split blog v1=100")
+        back_up(control)
+        run_ok(control, "split cart v1=100")
+        run_ok(control, "split blog --clear")
+        for name in crm, docs2:
+            run_ok(control, "site delete", name, "--force")
+        force(control, CLOSED_SHOP, *renamed)
+        restore(control)
+        problem = await_problem(control, "h0-nginx", "h1-nginx")
+        for host in first, second:
+            until(f"{host.name} has rejoined", lambda: host.name in control.members() and host.is_healthy(), 60)
+        until("the instances are listed", lambda: str(old_port) in first.cli("services cart").stdout)
+
+        # Only nginx has the split of cart, and only the cluster has the split of blog.
+        added = second.cli("announce cart", start_application("v2"), "--tag", "v2", "--wait-healthy")
+        assert added.returncode == 0 and "the split of cart" in added.stderr, added
+        for command in ("drain cart",), ("withdraw cart",), ("announce cart", old_port, "--tag", "v2"):
+            refused = first.cli(*command)
+            assert refused.returncode == 1 and "the split of cart" in refused.stderr and "--force" in refused.stderr, refused
+        run_ok(first, "announce cart", old_port, "--tag", "v1")
+        assert responses(proxies, CART) == {"200 v1 /"}
+        run_service(second, "blog", "--tag", "v2", name="v2")
+        forced = first.cli("withdraw blog --force")
+        assert forced.returncode == 0 and "the split of blog" in forced.stderr and "unavailable" not in forced.stderr, forced
+        added = second.cli("announce blog", start_application("v2"), "--tag", "v2", "--wait-healthy")
+        assert added.returncode == 0 and "unavailable" not in added.stderr and "no requests" not in added.stdout, added
+        assert responses(proxies, BLOG) == {"200 v2 /"}
+
+        # A site counts only if the two sets of rules disagree about its services.
+        refused = first.cli("drain crm")
+        assert refused.returncode == 1 and f"the site {crm}" in refused.stderr, refused
+        assert call_api(sites, token, "POST", "/services/crm/drain") == 409
+        assert call_api(sites, token, "POST", "/services/crm/drain?force=true") == 200
+        run_ok(first, "drain shop")
+        machine = first.cli("drain")
+        assert machine.returncode == 0 and "the split of cart" in machine.stderr and "of blog" not in machine.stderr, machine
+        run_ok(first, "undrain --all")
+
+        keep = re.findall("`hivemind (.*?)`", problem.split("To use the restored rules")[0])
+        assert keep == [f"site delete {docs2}", "site apply FILE", "split blog --clear", "split cart v1=100"], problem
+        for command in keep:
+            if command == "site apply FILE":
+                apply(control, CLOSED_SHOP, *renamed)
+            else:
+                run_ok(control, command)
+            assert {response[:3] for response in responses(proxies, crm)} == {"308"}, command
+            assert responses(proxies, crm2) == {"200 crm /"} and responses(proxies, docs) == {"200 docs /"}, command
+        assert not find_problem(control)
+        run_ok(first, "drain crm")
+        refused = first.cli("drain cart")
+        assert refused.returncode == 1 and "previews, use --force" in refused.stderr, refused
+
+
 @pytest.mark.full
 def test_an_nginx_from_before_the_backup_adopts_its_restrictions_and_its_split_hides_a_preview():
     with Sites() as sites:

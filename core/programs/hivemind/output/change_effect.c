@@ -168,6 +168,40 @@ static bool should_read_again(const struct hm_change_effect *effect)
             ((may_fail_soon && instance->passing) || is_outdated(instance, request, report)));
 }
 
+/* ---- the rules that nginx keeps after a restore ---- */
+
+/* See hm_undecided_services_list. May return nullptr. */
+static const struct hm_outage *find_undecided(const struct hm_instances_reply *listing,
+                                              const struct hm_name *service)
+{
+    return HM_FIND(listing->outages, listing->outages_count, entry,
+                   hm_name_equal_nocase(&entry->service, service));
+}
+
+bool hm_change_effect_is_undecided(const struct hm_change_effect *effect,
+                                   const struct hm_name *service)
+{
+    return find_undecided(&effect->after, service) != nullptr;
+}
+
+static void describe_undecided(const struct hm_outage *undecided, struct hm_buf *out)
+{
+    hm_buf_append_text(out, "nginx keeps its rules from before the restore for ");
+    if (hm_name_is_vhost(undecided->vhost)) {
+        hm_buf_printf(out, "the site %.*s", HM_TEXT(undecided->vhost));
+    } else {
+        hm_buf_printf(out, "the split of %s", undecided->service.text);
+    }
+    hm_buf_append_text(out, ", so the effect on clients is unknown. Decide which rules apply: "
+                            "`hivemind doctor` prints the commands");
+}
+
+static bool may_be_false(const struct hm_change_effect *effect, const struct hm_name *service,
+                         const struct hm_loss *loss)
+{
+    return hm_cause_is_split(loss->cause) && hm_change_effect_is_undecided(effect, service);
+}
+
 /* ---- services and their sites ---- */
 
 struct instance_range {
@@ -382,7 +416,9 @@ static void describe_refusal(const struct affected_service *service, struct hm_b
                   "`hivemind split %s ",
                   name);
     hm_split_describe(&service->split, out);
-    hm_buf_printf(out, " TAG=0`, or run `hivemind split %s --clear`", name);
+    hm_buf_printf(
+        out, " TAG=0`, or run `hivemind split %s --clear`. If the other instances are previews",
+        name);
 }
 
 /* Sets the refusal of a forecast, or the outage of a measurement, for the first loss that a split
@@ -408,6 +444,9 @@ static void add_losses(struct hm_change_effect *effect, const struct affected_se
     hm_availability_losses(&service->before, &service->after, &losses);
     hm_show_losses(&service->name, &losses, effect->losses);
     HM_EACH(losses.items, losses.count, loss) {
+        if (may_be_false(effect, &service->name, loss)) {
+            continue;
+        }
         describe_loss(effect->measurement->request, service, loss, &effect->warnings);
         judge_loss(effect, service, loss, hm_bytes_of_text(""));
     }
@@ -477,7 +516,8 @@ static void survey_wildcards(struct new_site *added, const struct hm_instances_r
 static void add_wildcard_loss(struct hm_change_effect *effect, const struct new_site *added)
 {
     struct hm_loss loss = {.vhost = added->site->vhost, .cause = hm_site_view_cause(added->site)};
-    if (added->has_other_host || !added->wildcard_works || has_loss(effect, loss.vhost)) {
+    if (added->has_other_host || !added->wildcard_works || has_loss(effect, loss.vhost) ||
+        may_be_false(effect, &added->instance->service, &loss)) {
         return;
     }
     hm_show_losses(&added->instance->service, &(struct hm_losses){&loss, 1}, effect->losses);
@@ -522,7 +562,8 @@ static struct affected_service *take_target(const struct hm_change_effect *effec
 static void add_route_loss(struct hm_change_effect *effect, struct hm_bytes line)
 {
     const struct affected_service *target = take_target(effect, &line);
-    if (!target || target->route_loss.cause == HM_CAUSE_NONE) {
+    if (!target || target->route_loss.cause == HM_CAUSE_NONE ||
+        may_be_false(effect, &target->name, &target->route_loss)) {
         return;
     }
     struct hm_loss loss = target->route_loss;
@@ -558,6 +599,19 @@ static void discard_losses(struct hm_change_effect *effect)
     hm_buf_clear(&effect->split_outage);
 }
 
+/* The losses of an undecided service are unknown, so a warning takes their place. */
+static void warn_undecided(struct hm_change_effect *effect)
+{
+    HM_EACH(effect->after.outages, effect->after.outages_count, undecided) {
+        if (effect->service.size || find_affected(effect->measurement, &undecided->service)) {
+            describe_undecided(undecided, &effect->warnings);
+            hm_put_u8(&effect->warnings, '\n');
+            json_decref(effect->losses);
+            effect->losses = nullptr;
+        }
+    }
+}
+
 /* Replaces the losses. `routes` has the lines of the reply to HM_ROUTES_TO_SERVICES_REQUEST. */
 static void list_losses(struct hm_change_effect *effect, struct hm_bytes routes)
 {
@@ -579,6 +633,7 @@ static void list_losses(struct hm_change_effect *effect, struct hm_bytes routes)
     for (struct hm_bytes rest = routes, line; hm_text_line(&rest, &line);) {
         add_route_loss(effect, line);
     }
+    warn_undecided(effect);
 }
 
 /* A node can list instances without a quorum, but the operator could not change the split. */
@@ -738,8 +793,9 @@ void hm_change_effect_start_forecast(struct hm_change_effect *effect,
                                      const struct hm_message *request, bool edits_config)
 {
     bool has_split = effect->before.instances_count && effect->before.instances->split.size;
+    const struct hm_outage *undecided = find_undecided(&effect->before, &effect->service);
     effect->guards_split = effect->service.size > 0;
-    if (!effect->guards_split || !has_split) {
+    if (!effect->guards_split || (!has_split && !undecided)) {
         return;
     }
     start_measurement(effect, request);
@@ -749,7 +805,13 @@ void hm_change_effect_start_forecast(struct hm_change_effect *effect,
     if (!has_changed_instance(effect, &effect->service)) {
         return; /* renewing a TTL must stay cheap */
     }
-    if (edits_config || is_drain(request)) {
+    if (undecided) {
+        hm_buf_printf(&effect->refusal,
+                      "cannot change the instances of %s: ", effect->service.text);
+        describe_undecided(undecided, &effect->refusal);
+        hm_buf_append_text(&effect->refusal, ". To proceed without a decision");
+        effect->step = HM_EFFECT_STEP_QUORUM;
+    } else if (edits_config || is_drain(request)) {
         compare_listings(effect);
     } else {
         effect->step = HM_EFFECT_STEP_FIXED;

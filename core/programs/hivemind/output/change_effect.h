@@ -41,9 +41,9 @@ struct hm_change_effect {
     struct hm_instances_reply after;
     struct hm_arena after_arena;
     json_t *losses;         /* see hm_show_losses; a route also has `path`. NULL: unknown */
-    struct hm_buf warnings; /* one line for each loss */
-    /* The result of a forecast: why the request needs force, and what else to do. Empty: the
-     * request may be sent. */
+    struct hm_buf warnings; /* one line for each loss, and for each undecided service */
+    /* The result of a forecast: why the request needs force, and what else to do. The text ends
+     * with a clause to which the caller appends how to force. Empty: the request may be sent. */
     struct hm_buf refusal;
     bool guards_split; /* a forecast for one service was requested, so the request is not forced */
     /* A result of a measurement: the loss that the forecast would have refused, and what to do.
@@ -56,8 +56,10 @@ void hm_change_effect_start_before(struct hm_change_effect *effect, const struct
 /* Starts to determine whether `request`, which has not been sent, would make a working service,
  * site or route unavailable because of a split. The request is an announcement, a drain or a
  * withdrawal, and must stay valid during the queries. `edits_config`: the caller also changes the
- * instances in the node's configuration. A drain of the whole machine is never refused, and neither
- * is a request while a listing fails, or while the split cannot be changed for lack of a quorum. */
+ * instances in the node's configuration. While nginx keeps other rules for the service after a
+ * restore, every change of an existing instance is refused. A drain of the whole machine is never
+ * refused, and neither is a request while a listing fails, or while the split cannot be changed for
+ * lack of a quorum. */
 void hm_change_effect_start_forecast(struct hm_change_effect *effect,
                                      const struct hm_message *request, bool edits_config);
 /* Starts to determine the losses after the node has answered `request`, an announce or
@@ -71,6 +73,11 @@ bool hm_change_effect_next_query(const struct hm_change_effect *effect, struct h
  * failed, the losses are unknown. If only the query for routes has failed, they lack the routes. */
 void hm_change_effect_accept(struct hm_change_effect *effect, const struct hm_message *reply);
 void hm_change_effect_fini(struct hm_change_effect *effect);
+
+/* Returns true if nginx routes `service` by rules from before a restore, according to the latest
+ * listing. A verdict about its split may then be false, and its losses are unknown. */
+[[nodiscard]] bool hm_change_effect_is_undecided(const struct hm_change_effect *effect,
+                                                 const struct hm_name *service);
 
 /* Appends the error of a change that has left a service, or its site or route, with only unlisted
  * working instances. `site` and `path` may be empty. */

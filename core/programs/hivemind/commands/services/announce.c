@@ -530,7 +530,8 @@ static void warn_harmful_check(const struct hm_announce *announce)
 /* Prints the warnings and hints that need further queries. `before` may be NULL. */
 static void print_advice(struct hm_invocation *invocation, const struct hm_announce *announce,
                          const struct hm_instance_view *before,
-                         const struct hm_change_report *report)
+                         const struct hm_change_report *report,
+                         const struct hm_change_effect *effect)
 {
     hm_inherited_routes_print(&invocation->client, announce, report->index);
     warn_harmful_check(announce);
@@ -542,7 +543,9 @@ static void print_advice(struct hm_invocation *invocation, const struct hm_annou
     }
     if (has_role(report, "nginx")) {
         warn_loop(announce, &report->addr);
-        note_split(invocation, announce);
+        if (!hm_change_effect_is_undecided(effect, &announce->service)) {
+            note_split(invocation, announce);
+        }
         if (announce->vhosts_count == 0 && !(before && before->vhosts_count)) {
             hint_at_site(invocation, &announce->service);
         }
@@ -622,7 +625,7 @@ static int announce_instance(struct hm_invocation *invocation)
     code = hm_health_wait_and_print(invocation, &request, &reply, &effect,
                                     &(struct hm_named_drains){}, own->announce.service.text, "");
     if (!invocation->options.json && hm_change_is_applied(&reply)) {
-        print_advice(invocation, &own->announce, before, &reply.change_report);
+        print_advice(invocation, &own->announce, before, &reply.change_report, &effect);
     }
     return is_leaking ? EXIT_FAILED : code;
 }

@@ -49,8 +49,7 @@ bool hm_change_is_refused(struct hm_invocation *invocation, struct hm_change_eff
     hm_change_effect_start_forecast(effect, request, edits_config);
     run_queries(effect, &invocation->client);
     if (effect->refusal.size) {
-        hm_print_error("%s. If the other instances are previews, use --force",
-                       hm_buf_text(&effect->refusal));
+        hm_print_error("%s, use --force", hm_buf_text(&effect->refusal));
     }
     return effect->refusal.size > 0;
 }

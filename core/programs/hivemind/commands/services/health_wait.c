@@ -167,6 +167,9 @@ static void warn_unavailable_sites(const struct hm_change_effect *effect,
                 hm_instance_selector_matches(selector, instance) ? instance->sites_count : 0,
                 site) {
             char name[HM_DOMAIN_MAX + 1];
+            if (hm_change_effect_is_undecided(effect, &instance->service)) {
+                break;
+            }
             if (site->verdict == HM_VERDICT_UNAVAILABLE &&
                 hm_text_copy(site->vhost, name, sizeof name) && !json_object_get(reported, name)) {
                 json_object_set_new(reported, name, json_true());
@@ -186,7 +189,8 @@ static bool report_split_outage(const struct hm_change_effect *effect,
 {
     HM_EACH(effect->after.instances, effect->after.instances_count, instance) {
         if (!hm_instance_selector_matches(selector, instance) ||
-            instance->condition != HM_CONDITION_HEALTHY) {
+            instance->condition != HM_CONDITION_HEALTHY ||
+            hm_change_effect_is_undecided(effect, &instance->service)) {
             continue;
         }
         const struct hm_site_view *site =
