@@ -74,7 +74,7 @@ def test_redirect_names_redirect_to_their_site():
         sites.answer(f"308 http://{SHOP}/", WWW, X_Forwarded_Proto="http, https")
         if nginx_version() < (1, 29, 4):  # later versions reject such a port before the module sees the request
             sites.answer("400", f"{WWW}:1@evil.example")
-        sites.answer(f"308 http://{SHOP}:1/", f"{WWW}:1.evil.example")
+            sites.answer(f"308 http://{SHOP}:1/", f"{WWW}:1.evil.example")
         sites.answer("200 proof", WWW, "/proof")
         for name in SHOP, "second.example":
             sites.answer("200 shop", name)
