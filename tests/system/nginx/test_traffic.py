@@ -314,7 +314,7 @@ def test_error_reasons_appear_in_the_documented_log_format():
         expect(502, "login_failed", "-", "wiki.example", "/500")
         expect(502, "login_skipped", "wiki", SHOP, "/by-name?vhost=wiki.example")
         expect(413, "body_too_large", "-", "wiki.example", "/small", {"Content-Length": "2000"})
-        expect(413, "disk_full", "-", "wiki.example", "/large", {"Content-Length": str(1 << 60)}, body=b"x")
+        expect(413, "disk_full", "-", "wiki.example", "/large", {"Content-Length": str(1 << 60)}, body=bytes(1 << 16))  # nginx 1.18 decides at the first full buffer
         cluster.run("announce", "radio", start_application("radio", handler=Radio))
         expect(502, "no_status_line", "radio", SHOP, "/named?service=radio")
         cluster.control.kill()
