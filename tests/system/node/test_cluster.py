@@ -135,13 +135,14 @@ def test_a_refused_virtual_host_does_not_affect_the_others():
         nodes = start_cluster(cluster, ["h1", "h2"])
         ours, back = nodes["h1"], "vhosts_reserved ours.test deleted"
         committed(nodes["h2"].cli("announce", "shop", "81", "--vhost", "theirs.test"))
-        committed(ours.cli("announce", "web", "80", "--vhost", "ours.test"))
+        # A port that refuses is published too, and only one commit must follow each command.
+        committed(ours.cli("announce", "web", "80", "--vhost", "ours.test", "--check=none"))
         mixed = nodes["h2"].cli("announce", "web", "82", "--vhost", "more.test")
         assert "web on h1 has a different virtual host, ours.test" in mixed.stderr, mixed
         mixed = nodes["h2"].cli("announce", "web", "82", "--vhost", "more.test", "--vhost", "ours.test")
         assert "different virtual host" not in mixed.stderr, mixed
         committed(nodes["h2"].cli("withdraw", "web"))
-        done = ours.cli("announce", "web", "80", "--vhost", "theirs.test")
+        done = ours.cli("announce", "web", "80", "--vhost", "theirs.test", "--check=none")
         assert done.returncode == 1 and "earlier virtual hosts are kept" in done.stderr, done
         until("it is kept", lambda: b"ours.test" in (ours.data / "host-announcements").read_bytes())
         ours.kill()

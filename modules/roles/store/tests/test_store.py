@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import select
 import shutil
 import signal
@@ -535,7 +536,7 @@ def test_both_sides_of_a_partition_write_and_converge():
         net.heal()
         until("what it had alone is kept", lambda: any(
             '{"patch":"alone"' in file.read_text() for file in c.data.glob("store/*.aside")))
-        until("its status names that file", lambda: "&& hivemind store import blog" in c.cli("status").stdout)
+        until("its status names that file", lambda: re.search(r"\.aside && d=blog && .* && hivemind store import \$d <", c.cli("status").stdout))
         until("it is one too many", lambda: not list(c.data.glob("store/blog-*.db")))
         run(a, "create", "few", "--replicas", "2")
         nodes = {node.name: (i, node) for i, node in enumerate((a, b, c))}
@@ -795,7 +796,8 @@ def test_file_names_are_quoted_in_suggested_commands():
         run(node, "set", "blog", "k", "v:=1")
         (data / "store" / "$(reboot)-1.aside").touch()
         output = node.facts()["failing dataset $(reboot)"]
-        assert f"; f='{data}/store/$(reboot)-1.aside' && " in output and "import '$(reboot)' <" in output, output
+        assert f"; f='{data}/store/$(reboot)-1.aside' && " in output and " && d='$(reboot)' && " in output, output
+        assert output.count("$(reboot)") == 2, "every other use goes through the variables"
 
 
 def test_one_machine_replaces_a_missing_replica():
