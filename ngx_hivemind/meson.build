@@ -20,6 +20,7 @@ nginx_http_names = nginx_both_names + [
   'http/client_scheme.c',
   'http/connection_auth.c',
   'http/exempt_servers.c',
+  'http/guarded_servers.c',
   'http/header_buffers.c',
   'http/headers.c',
   'http/identity_headers.c',

@@ -16,6 +16,8 @@ struct ngx_http_hivemind_location {
     ngx_flag_t site_rules;
     /* Only for a server: one of its locations names an upstream with `hivemind`. */
     bool uses_cluster;
+    /* Only for a server: it is a guarded block (guarded_servers.h). */
+    bool is_guarded;
     /* Only for a server: its `ssl_certificate` is $hivemind_certificate. */
     bool uses_certificates;
     /* The configured `client_max_body_size`. nginx applies its limit before any handler of the

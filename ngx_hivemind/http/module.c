@@ -4,6 +4,7 @@
 #include "ngx_hivemind/common/attempts.h"
 #include "ngx_hivemind/http/backend_tls.h"
 #include "ngx_hivemind/http/exempt_servers.h"
+#include "ngx_hivemind/http/guarded_servers.h"
 #include "ngx_hivemind/http/header_buffers.h"
 #include "ngx_hivemind/http/location_settings.h"
 #include "ngx_hivemind/http/login_check.h"
@@ -57,7 +58,8 @@ static ngx_int_t finish_configuration(ngx_conf_t *cf)
     ngx_http_hivemind_raise_header_buffers(cf, core);
     if (ngx_http_hivemind_create_backend_tls(cf) != NGX_OK || add_site_steps(core) != NGX_OK ||
         ngx_http_hivemind_check_exempt_servers(cf, core) != NGX_OK ||
-        ngx_http_hivemind_add_server_selection(cf, core) != NGX_OK) {
+        ngx_http_hivemind_add_server_selection(cf, core) != NGX_OK ||
+        ngx_http_hivemind_guard_servers(cf, core) != NGX_OK) {
         return NGX_ERROR;
     }
     return ngx_http_hivemind_check_upstreams(cf);

@@ -1,7 +1,8 @@
 /* The steps of an HTTP request, in their order. Each row names its file in steps/. A step returns
  * NGX_OK to pass the request on; any other result ends its table and goes to nginx.
  *
- * Before the steps, server_selection.c has chosen the `server` block. */
+ * Before the steps, server_selection.c has chosen the `server` block, and guarded_servers.c has
+ * checked the peer of a guarded block. */
 #include "ngx_hivemind/http/request_steps.h"
 
 #include "ngx_hivemind/http/login_check.h"

@@ -1,5 +1,6 @@
 # The routing table and the load balancer, for the node process and the workers.
 ngx_table_lib = static_library('hm_ngx_table',
+  'admitted_peers.c',
   'cache_control.c',
   'consistent_hash.c',
   'cookie_header.c',

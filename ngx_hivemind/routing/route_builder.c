@@ -6,6 +6,7 @@
 #include "core/service/refusing_port.h"
 #include "core/state/sites/declared_sites.h"
 #include "core/state/sites/kept_rules.h"
+#include "ngx_hivemind/routing/admitted_peers.h"
 #include "ngx_hivemind/routing/site_rules.h"
 
 /* The fixed cost of a route, in units of one instance. */
@@ -25,6 +26,12 @@ static void add_name(struct hm_route_builder *builder, enum hm_route_kind kind,
     if (hm_route_key_set(&key, kind, name)) {
         hm_route_keys_add(&builder->outdated, &key);
     }
+}
+
+static void add_peers(struct hm_route_builder *builder)
+{
+    const struct hm_route_key key = hm_admitted_peers_key();
+    hm_route_keys_add(&builder->outdated, &key);
 }
 
 static bool is_wildcard(struct hm_bytes name)
@@ -51,6 +58,9 @@ void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
         add_name(builder, HM_ROUTE_VHOST, hm_site_use_name(note->key)); /* see load_logins */
     } else if (hm_name_is(&note->scope, HM_SCOPE_SPLITS)) {
         add_name(builder, HM_ROUTE_SERVICE, note->key);
+    } else if (hm_name_is(&note->scope, HM_SCOPE_CONSUMERS) ||
+               hm_name_is(&note->scope, HM_SCOPE_PERMITS)) {
+        add_peers(builder);
     } else if (note->kind == HM_CHANGE_ALL) {
         builder->all = true;
     }
@@ -76,6 +86,7 @@ static void add_all(struct hm_route_builder *builder, const struct hm_table *tab
     for (size_t i = grants.first; i < grants.end; i++) {
         add_name(builder, HM_ROUTE_VHOST, records->items[i]->key);
     }
+    add_peers(builder);
 }
 
 static bool is_here(const struct hm_route_builder *builder, const struct hm_addr *addr)
@@ -629,6 +640,14 @@ static void publish_site(struct batch *batch, struct hm_route_key key)
     publish_route(batch, &key, &before, hm_buf_view(&route));
 }
 
+static void publish_peers(struct batch *batch, const struct hm_route_key *key)
+{
+    HM_LOCAL(hm_buf, route);
+    hm_admitted_peers_put(&route, batch->view, batch->builder->links, batch->builder->link_count);
+    const struct hm_route before = find_route(batch->writer->table, key);
+    publish_route(batch, key, &before, hm_buf_view(&route));
+}
+
 static void publish_service(struct batch *batch, const struct hm_route_key *key)
 {
     struct service service = {.batch = batch};
@@ -703,6 +722,8 @@ size_t hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writ
     for (size_t i = 0; i < builder->outdated.count; i++) {
         if (builder->outdated.items[i].kind == HM_ROUTE_VHOST) {
             publish_site(&batch, builder->outdated.items[i]);
+        } else if (builder->outdated.items[i].kind == HM_ROUTE_PEERS) {
+            publish_peers(&batch, &builder->outdated.items[i]);
         }
     }
     publish_services(&batch);

@@ -73,11 +73,12 @@ def start_application(name, certificate=None, server_names=None, handler=Applica
 
 class GeneratedProxy(Proxy):
     """A Proxy with the configuration that `hivemind init` generates."""
+    config = CONFIG
 
     def start(self):
         self.values.update(load_stream=load_stream_directive(), stream_module=NGINX_STREAM_MODULE)
         install_files(self.dir, self.values["http"], self.values["tls"])
-        (self.dir / "conf").write_text(CONFIG % self.values)
+        (self.dir / "conf").write_text(self.config % self.values)
         self.process = subprocess.Popen(nginx_command(self.dir / "log", "-c", self.dir / "conf", "-g", "daemon off;"))
 
     def __enter__(self):

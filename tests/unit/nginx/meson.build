@@ -1,4 +1,5 @@
 unit_tests += [
+  ['ngx_admitted_peers', files('test_ngx_admitted_peers.c'), [ngx_table, node]],
   ['ngx_allowlists', files('test_ngx_allowlists.c'), [ngx_table, node]],
   ['ngx_balance', files('test_ngx_balance.c'), [ngx_table, base]],
   ['ngx_certificate_expiry', files('test_ngx_certificate_expiry.c', '../../../ngx_hivemind/https/certificate_expiry.c'), [base]],

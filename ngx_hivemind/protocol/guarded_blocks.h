@@ -1,0 +1,8 @@
+/* Guarded blocks: the `server` blocks that `hivemind announce` writes for an instance that nginx
+ * itself provides. The module recognizes such a block by its names, because release 2.1 must still
+ * load the block, and would reject a new directive. */
+#pragma once
+
+/* A server with this name admits only its own machine and the nginx members. The block has
+ * `satisfy any; deny all;`, which the module overrides for these peers. */
+#define HM_NGINX_GUARDED_NAME "hivemind.files"

@@ -1,0 +1,25 @@
+/* The addresses that a guarded block admits (protocol/guarded_blocks.h): those of this machine and
+ * of the nginx members. They are a route of the table, so that they survive a restart. */
+#pragma once
+
+#include "core/io/os/interface_addresses.h"
+#include "core/state/state.h"
+#include "ngx_hivemind/routing/table.h"
+
+/* The kind of the route. Release 2.1 would stop reading the saved table at a new kind. The routing
+ * table holds no certificates, so their kind is free there, and nothing lists its routes. */
+#define HM_ROUTE_PEERS HM_ROUTE_CERTIFICATE
+
+/* Returns the key of the route. */
+struct hm_route_key hm_admitted_peers_key(void);
+
+/* Appends the route to `out`, or nothing if the cluster has no nginx member. A failed member may
+ * still serve clients, so its address stays until the member is forgotten or revoked. `links` has
+ * the addresses of this machine. */
+void hm_admitted_peers_put(struct hm_buf *out, const struct hm_view *view,
+                           const struct hm_link_addr *links, size_t link_count);
+
+/* Returns true if the table lists the IP address of `peer`; false also if the table cannot be read.
+ */
+[[nodiscard]] bool hm_admitted_peers_contain(const struct hm_table *table,
+                                             const struct hm_addr *peer);
