@@ -4,6 +4,11 @@
 #include "ngx_hivemind/common/upstream_directive.h"
 #include "ngx_hivemind/http/cache_bypass.h"
 
+void *ngx_http_hivemind_create_main_settings(ngx_conf_t *cf)
+{
+    return ngx_pcalloc(cf->pool, sizeof(struct ngx_http_hivemind_main_settings));
+}
+
 void *ngx_http_hivemind_create_location(ngx_conf_t *cf)
 {
     struct ngx_http_hivemind_location *location = ngx_pcalloc(cf->pool, sizeof *location);

@@ -1,4 +1,4 @@
-/* The HTTP module's configuration of a `server` or `location` block. Nothing is inherited. */
+/* The HTTP module's configuration of the `http` block, and of a `server` or `location` block. */
 #pragma once
 
 #include "ngx_hivemind/http/module.h"
@@ -9,6 +9,12 @@
 
 #include <stdbool.h>
 
+struct ngx_http_hivemind_main_settings {
+    ngx_int_t id_index;       /* of the variable $hivemind_request_id */
+    ngx_int_t nginx_id_index; /* of $request_id */
+};
+
+/* No field is inherited, unless its comment says so. */
 struct ngx_http_hivemind_location {
     /* The directive `hivemind_implicit_default` of a server; NGX_CONF_UNSET means `on`. */
     ngx_flag_t implicit_default;
@@ -29,7 +35,8 @@ struct ngx_http_hivemind_location {
     ngx_http_upstream_conf_t *tls_settings;
 };
 
-/* The handlers `create_loc_conf` and `merge_loc_conf` of the module. */
+/* The handlers `create_main_conf`, `create_loc_conf` and `merge_loc_conf` of the module. */
+void *ngx_http_hivemind_create_main_settings(ngx_conf_t *cf);
 void *ngx_http_hivemind_create_location(ngx_conf_t *cf);
 char *ngx_http_hivemind_merge_location(ngx_conf_t *cf, void *parent, void *child);
 

@@ -3,12 +3,14 @@
 
 #include "ngx_hivemind/common/attempts.h"
 #include "ngx_hivemind/http/backend_tls.h"
+#include "ngx_hivemind/http/error_page.h"
 #include "ngx_hivemind/http/exempt_servers.h"
 #include "ngx_hivemind/http/guarded_servers.h"
 #include "ngx_hivemind/http/header_buffers.h"
 #include "ngx_hivemind/http/location_settings.h"
 #include "ngx_hivemind/http/login_check.h"
 #include "ngx_hivemind/http/readiness_page.h"
+#include "ngx_hivemind/http/request_id.h"
 #include "ngx_hivemind/http/request_steps.h"
 #include "ngx_hivemind/http/server_selection.h"
 #include "ngx_hivemind/http/status_page.h"
@@ -55,8 +57,10 @@ static ngx_int_t finish_configuration(ngx_conf_t *cf)
     ngx_http_top_header_filter = filter_response_headers;
     ngx_http_hivemind_add_login_filters();
     ngx_http_hivemind_add_size_filter();
+    ngx_http_hivemind_add_error_page_filter();
     ngx_http_hivemind_raise_header_buffers(cf, core);
     if (ngx_http_hivemind_create_backend_tls(cf) != NGX_OK || add_site_steps(core) != NGX_OK ||
+        ngx_http_hivemind_index_request_id(cf) != NGX_OK ||
         ngx_http_hivemind_check_exempt_servers(cf, core) != NGX_OK ||
         ngx_http_hivemind_add_server_selection(cf, core) != NGX_OK ||
         ngx_http_hivemind_guard_servers(cf, core) != NGX_OK) {
@@ -83,6 +87,7 @@ static ngx_command_t commands[] = {
 static ngx_http_module_t context = {
     .preconfiguration = ngx_http_hivemind_add_variables,
     .postconfiguration = finish_configuration,
+    .create_main_conf = ngx_http_hivemind_create_main_settings,
     .create_srv_conf = ngx_http_hivemind_create_upstream_conf,
     .create_loc_conf = ngx_http_hivemind_create_location,
     .merge_loc_conf = ngx_http_hivemind_merge_location,

@@ -273,6 +273,7 @@ bool ngx_http_hivemind_begin_outcome(ngx_http_request_t *r,
     cleanup->data = outcome;
     outcome->r = r;
     outcome->peer = peer;
+    outcome->uri_changes = r->uri_changes;
     outcome->started_at = ngx_current_msec;
     if (peer) {
         outcome->finalize_request = r->upstream->finalize_request;
@@ -298,13 +299,25 @@ void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,
         since - outcome->started_at + ngx_min(state->header_time, ngx_current_msec - since);
 }
 
-ngx_int_t ngx_http_hivemind_refuse(ngx_http_request_t *r, enum ngx_hivemind_reason reason)
+ngx_int_t ngx_http_hivemind_refuse_with_message(ngx_http_request_t *r,
+                                                enum ngx_hivemind_reason reason,
+                                                struct hm_bytes message)
 {
-    struct ngx_http_hivemind_outcome *outcome = ngx_pcalloc(r->pool, sizeof *outcome);
+    struct ngx_http_hivemind_outcome *outcome =
+        ngx_pcalloc(r->pool, sizeof *outcome + message.size);
     if (outcome && ngx_http_hivemind_begin_outcome(r, outcome, NULL)) {
         outcome->reason = reason;
+        if (message.size) {
+            outcome->message =
+                (ngx_str_t){message.size, memcpy(outcome + 1, message.data, message.size)};
+        }
     }
     return ngx_http_hivemind_get_reason_status(reason);
+}
+
+ngx_int_t ngx_http_hivemind_refuse(ngx_http_request_t *r, enum ngx_hivemind_reason reason)
+{
+    return ngx_http_hivemind_refuse_with_message(r, reason, (struct hm_bytes){});
 }
 
 void ngx_http_hivemind_count_configuration_error(const struct hm_name *service)
@@ -332,8 +345,25 @@ static bool has_taken_effect(const struct ngx_http_hivemind_outcome *outcome)
            (r->headers_out.status == NGX_HTTP_NOT_FOUND && !r->upstream);
 }
 
-/* Returns NULL if the request has no outcome. The pool's list begins with the newest entry. */
-static const struct ngx_http_hivemind_outcome *find_first_outcome(const ngx_http_request_t *r)
+struct ngx_http_hivemind_outcome *
+ngx_http_hivemind_find_unhandled_error(const ngx_http_request_t *r)
+{
+    for (const ngx_pool_cleanup_t *cleanup = r->pool->cleanup; cleanup; cleanup = cleanup->next) {
+        struct ngx_http_hivemind_outcome *outcome = cleanup->data;
+        if (cleanup->handler == count_outcome && outcome->r == r && has_taken_effect(outcome)) {
+            bool is_handled = outcome->uri_changes != r->uri_changes;
+#if (NGX_HTTP_CACHE)
+            is_handled = is_handled || r->cached; /* by `proxy_cache_use_stale` */
+#endif
+            return outcome->reason && !is_handled ? outcome : nullptr;
+        }
+    }
+    return nullptr;
+}
+
+/* The pool's list begins with the newest entry. */
+const struct ngx_http_hivemind_outcome *
+ngx_http_hivemind_find_first_outcome(const ngx_http_request_t *r)
 {
     const struct ngx_http_hivemind_outcome *first = NULL;
     for (const ngx_pool_cleanup_t *cleanup = r->pool->cleanup; cleanup; cleanup = cleanup->next) {
@@ -361,13 +391,13 @@ static ngx_int_t set_value(ngx_http_variable_value_t *v, const char *text)
 ngx_int_t ngx_http_hivemind_get_reason(ngx_http_request_t *r, ngx_http_variable_value_t *v,
                                        uintptr_t data)
 {
-    const struct ngx_http_hivemind_outcome *outcome = find_first_outcome(r);
+    const struct ngx_http_hivemind_outcome *outcome = ngx_http_hivemind_find_first_outcome(r);
     return set_value(v, outcome ? ngx_http_hivemind_get_reason_code(outcome->reason) : "");
 }
 
 ngx_int_t ngx_http_hivemind_get_service(ngx_http_request_t *r, ngx_http_variable_value_t *v,
                                         uintptr_t data)
 {
-    const struct ngx_http_hivemind_outcome *outcome = find_first_outcome(r);
+    const struct ngx_http_hivemind_outcome *outcome = ngx_http_hivemind_find_first_outcome(r);
     return set_value(v, outcome && outcome->peer ? outcome->peer->target.service.text : "");
 }

@@ -24,6 +24,9 @@ struct ngx_http_hivemind_outcome {
     bool (*has_verdict)(const ngx_http_upstream_t *upstream);
     /* The handler of the proxying module, which this module wraps. */
     void (*finalize_request)(ngx_http_request_t *r, ngx_int_t result);
+    unsigned uri_changes; /* of `r` at the start; `error_page` lowers the request's counter */
+    ngx_str_t message;    /* unescaped text for the error page; may be empty */
+    ngx_buf_t *page;      /* the error page, until it is sent (error_page.c) */
     ngx_msec_t started_at;
     ngx_msec_t
         first_byte_ms; /* from `started_at` to the last attempt's first byte, or to its end */
@@ -36,6 +39,13 @@ bool ngx_http_hivemind_begin_outcome(ngx_http_request_t *r,
                                      const struct ngx_hivemind_peer *peer);
 /* Returns the outcome of the last upstream with `hivemind` that `r` has entered, or NULL. */
 struct ngx_http_hivemind_outcome *ngx_http_hivemind_find_last_outcome(const ngx_http_request_t *r);
+/* Returns the outcome that $hivemind_reason describes, or nullptr. */
+const struct ngx_http_hivemind_outcome *
+ngx_http_hivemind_find_first_outcome(const ngx_http_request_t *r);
+/* Returns the newest outcome of `r` if it has a reason, and no `error_page` has taken over since.
+ * Otherwise returns nullptr. */
+struct ngx_http_hivemind_outcome *
+ngx_http_hivemind_find_unhandled_error(const ngx_http_request_t *r);
 /* Records the end of an attempt. `has_failed` is true if nginx discards the attempt as a failure.
  */
 void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,
@@ -52,6 +62,11 @@ void ngx_http_hivemind_note_response(const struct ngx_hivemind_peer *peer,
 bool ngx_http_hivemind_seems_hung(const struct ngx_hivemind_peer *peer);
 /* Records why a request is refused before it reaches an upstream, and returns the HTTP status. */
 ngx_int_t ngx_http_hivemind_refuse(ngx_http_request_t *r, enum ngx_hivemind_reason reason);
+/* Likewise, and shows `message` on the error page. The function copies the message, which is plain
+ * text in UTF-8, and may be empty. */
+ngx_int_t ngx_http_hivemind_refuse_with_message(ngx_http_request_t *r,
+                                                enum ngx_hivemind_reason reason,
+                                                struct hm_bytes message);
 /* Counts an error of a service for a request that nginx's own configuration has kept from every
  * upstream. The name must come from the routing table. */
 void ngx_http_hivemind_count_configuration_error(const struct hm_name *service);

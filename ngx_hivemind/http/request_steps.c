@@ -5,7 +5,9 @@
  * checked the peer of a guarded block. */
 #include "ngx_hivemind/http/request_steps.h"
 
+#include "ngx_hivemind/http/error_page.h"
 #include "ngx_hivemind/http/login_check.h"
+#include "ngx_hivemind/http/request_id.h"
 #include "ngx_hivemind/http/site_request.h"
 #include "ngx_hivemind/http/steps/allowlist.h"
 #include "ngx_hivemind/http/steps/backend.h"
@@ -13,6 +15,7 @@
 #include "ngx_hivemind/http/steps/forwarding_headers.h"
 #include "ngx_hivemind/http/steps/guards.h"
 #include "ngx_hivemind/http/steps/host_syntax.h"
+#include "ngx_hivemind/http/steps/late_request_id.h"
 #include "ngx_hivemind/http/steps/login.h"
 #include "ngx_hivemind/http/steps/loop_detection.h"
 #include "ngx_hivemind/http/steps/name.h"
@@ -66,6 +69,7 @@ static ngx_http_hivemind_site_step *const site_steps[] = {
  * request that has waited for its site repeats the route and the prefix (waiting_requests.c). */
 static ngx_int_t (*const upstream_steps[])(struct ngx_http_hivemind_upstream_request *request) = {
     ngx_http_hivemind_select_service,            /* service.c: the service of the name */
+    ngx_http_hivemind_add_late_request_id,       /* late_request_id.c */
     ngx_http_hivemind_remove_forwarding_headers, /* forwarding_headers.c */
     ngx_http_hivemind_follow_route,              /* route.c: the path's service and timeout */
     ngx_http_hivemind_strip_prefix,              /* prefix.c */
@@ -78,6 +82,7 @@ static ngx_int_t (*const upstream_steps[])(struct ngx_http_hivemind_upstream_req
 
 /* 3. The headers of the response, also if no upstream has produced the response. */
 static ngx_int_t (*const response_steps[])(ngx_http_request_t *r) = {
+    ngx_http_hivemind_prepare_error_page,    /* ../error_page.c */
     ngx_http_hivemind_adapt_response,        /* response_protocols.c: HTTP/2, server-sent events */
     ngx_http_hivemind_control_buffering,     /* response_buffering.c: streams, temporary files */
     ngx_http_hivemind_set_site_headers,      /* response_headers.c */
@@ -116,6 +121,9 @@ static ngx_int_t check_access(struct ngx_http_hivemind_site_request *request)
 
 ngx_int_t ngx_http_hivemind_run_site_steps(ngx_http_request_t *r)
 {
+    if (ngx_http_hivemind_add_id_to_request(r) == NGX_ERROR) {
+        return NGX_HTTP_INTERNAL_SERVER_ERROR;
+    }
     if (hm_table_has_rules(&ngx_hivemind_table) || r != r->main || ngx_http_hivemind_has_body(r) ||
         ngx_http_hivemind_has_user_in_host(r) ||
         ngx_http_hivemind_is_public_peer_of_private_name(r)) {

@@ -4,6 +4,7 @@
 #include "ngx_hivemind/http/client_scheme.h"
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/reasons.h"
+#include "ngx_hivemind/http/request_id.h"
 #include "ngx_hivemind/http/steps/guards.h"
 #include "ngx_hivemind/https/certificate.h"
 #include "ngx_hivemind/process/shared_memory.h"
@@ -117,6 +118,8 @@ ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf)
         {ngx_string("hivemind_acme_response"), .get_handler = get_proof, .data = 1},
         {ngx_string("hivemind_https"), .get_handler = get_https},
         {ngx_string("hivemind_upgrade"), .get_handler = get_upgrade},
+        {ngx_string(NGX_HTTP_HIVEMIND_ID_VARIABLE),
+         .get_handler = ngx_http_hivemind_get_id_variable},
         /* Changeable, so that the operator can override this variable with `map`. */
         {ngx_string("hivemind_scheme"), .get_handler = get_scheme,
          .flags = NGX_HTTP_VAR_CHANGEABLE},
