@@ -3,6 +3,7 @@
 #include "core/base/words.h"
 #include "core/service/check_tag.h"
 #include "core/service/lost_check.h"
+#include "core/service/relay_tag.h"
 #include "core/service/site_selection.h"
 #include "core/service/site_settings.h"
 #include "core/service/tags.h"
@@ -32,6 +33,7 @@ static const struct {
     {HM_STICKY_TAG "=", "--sticky="},
     {HM_UDP_TAG, "--udp"},
     {HM_BACKUP_TAG, "--backup"},
+    {HM_RELAY_TAG, "--to "},
 };
 
 static bool has_prefix(const char *text, const char *prefix)
@@ -67,10 +69,13 @@ static void add_tag_option(struct option_list *list, const char *tag)
     add_option(list, "--tag ", tag);
 }
 
-/* Returns the part of a tag that identifies its setting. An instance has only one sticky cookie;
- * all other tags accumulate. */
+/* Returns the part of a tag that identifies its setting. An instance has only one sticky cookie
+ * and one target; all other tags accumulate. */
 static struct hm_bytes setting_key(const char *tag)
 {
+    if (has_prefix(tag, HM_RELAY_TAG)) {
+        return hm_bytes_of_text(HM_RELAY_TAG);
+    }
     bool has_one_value = has_prefix(tag, HM_STICKY_TAG "=");
     return hm_bytes_of_text(has_one_value ? HM_STICKY_TAG : tag);
 }

@@ -2,6 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "core/base/words.h"
+#include "core/service/relay_tag.h"
 #include "core/service/ttl_tag.h"
 
 #include <string.h>
@@ -79,7 +80,10 @@ void hm_service_write_announce_command(const struct hm_service *service, struct 
     }
     /* A check stays a tag, because --check would treat a program's path as a command. */
     for (uint32_t at = 0; hm_tags_next(plain.tags, plain.tags_count, &at, text);) {
-        if (!hm_lost_check_is_marker(text)) {
+        if (strncmp(text, HM_RELAY_TAG, strlen(HM_RELAY_TAG)) == 0) {
+            hm_buf_append_text(out, " --to=");
+            hm_text_put_word(out, text + strlen(HM_RELAY_TAG));
+        } else if (!hm_lost_check_is_marker(text)) {
             hm_buf_append_text(out, " --tag=");
             hm_text_put_word(out, text);
         }

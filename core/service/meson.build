@@ -12,6 +12,7 @@ service_sources = files(
   'lost_check.c',
   'managed_check.c',
   'name_list.c',
+  'relay_tag.c',
   'request_path.c',
   'service_guards.c',
   'service_rules.c',

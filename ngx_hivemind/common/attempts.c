@@ -3,6 +3,7 @@
 #include "core/base/hash.h"
 #include "core/base/socket_address.h"
 #include "ngx_hivemind/common/site_lookup.h"
+#include "ngx_hivemind/process/configuration.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
 /* A connection attempt that takes longer makes other requests avoid the endpoint. One lost
@@ -84,6 +85,22 @@ static ngx_int_t format_endpoint(ngx_peer_connection_t *pc, struct ngx_hivemind_
     return NGX_OK;
 }
 
+/* Returns the address to connect to. A relay of this nginx is skipped, which saves a hop, and shows
+ * that the application has refused a connection, so that even a POST request can be repeated. */
+static const struct hm_addr *find_destination(const struct ngx_hivemind_peer *peer,
+                                              const struct hm_table_endpoint *endpoint)
+{
+    if (!endpoint->is_local || peer->pc->type == SOCK_DGRAM) {
+        return &endpoint->addr;
+    }
+    const ngx_array_t *relays = &ngx_hivemind_conf_of((ngx_cycle_t *)ngx_cycle)->relays;
+    const struct ngx_hivemind_relay *relay =
+        HM_FIND((struct ngx_hivemind_relay *)relays->elts, relays->nelts, one,
+                one->port == endpoint->addr.port &&
+                    hm_name_equal_nocase(&one->service, &peer->target.service));
+    return relay ? &relay->target : &endpoint->addr;
+}
+
 void ngx_hivemind_begin_try(struct ngx_hivemind_peer *peer)
 {
     ngx_queue_insert_tail(&active_requests, &peer->queue);
@@ -130,7 +147,7 @@ enum hm_status ngx_hivemind_choose(struct ngx_hivemind_peer *peer, struct hm_tab
     }
     ngx_hivemind_begin_try(peer);
     peer->host = out->host;
-    if (format_endpoint(peer->pc, peer, &out->addr) != NGX_OK) {
+    if (format_endpoint(peer->pc, peer, find_destination(peer, out)) != NGX_OK) {
         ngx_hivemind_end_try(peer, HM_BALANCE_UNTRIED);
         return HM_IO;
     }

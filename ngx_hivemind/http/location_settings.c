@@ -28,21 +28,27 @@ static bool is_proxying_module(const ngx_module_t *module)
     return HM_FIND(names, HM_COUNT(names), name, ngx_strcmp(module->name, *name) == 0);
 }
 
-/* Returns the upstream with `hivemind` that the current block names without a variable, or NULL. */
-static const struct ngx_hivemind_upstream *find_block_upstream(const ngx_conf_t *cf)
+/* Returns the upstream with `hivemind` that the current block names without a variable, or NULL.
+ * Notes each upstream of the block in `server`. */
+static const struct ngx_hivemind_upstream *
+note_block_upstreams(const ngx_conf_t *cf, struct ngx_http_hivemind_location *server)
 {
     const ngx_http_conf_ctx_t *block = cf->ctx;
     for (ngx_module_t **module = cf->cycle->modules; *module; module++) {
         const ngx_http_upstream_conf_t *settings =
             is_proxying_module(*module) ? block->loc_conf[(*module)->ctx_index] : NULL;
-        if (!settings || !settings->upstream || !settings->upstream->srv_conf) {
+        if (!settings || !settings->upstream) {
             continue;
         }
         const struct ngx_hivemind_upstream *upstream =
-            ngx_http_conf_upstream_srv_conf(settings->upstream, ngx_http_hivemind_module);
-        if (upstream->name.data) {
+            settings->upstream->srv_conf
+                ? ngx_http_conf_upstream_srv_conf(settings->upstream, ngx_http_hivemind_module)
+                : NULL;
+        if (upstream && upstream->name.data) {
+            server->uses_cluster = true;
             return upstream;
         }
+        server->other_upstream = settings->upstream;
     }
     return NULL;
 }
@@ -51,12 +57,10 @@ char *ngx_http_hivemind_merge_location(ngx_conf_t *cf, void *parent, void *child
 {
     struct ngx_http_hivemind_location *location = child;
     ngx_http_core_loc_conf_t *core = ngx_http_conf_get_module_loc_conf(cf, ngx_http_core_module);
-    const struct ngx_hivemind_upstream *upstream = find_block_upstream(cf);
-    if (upstream) {
-        const ngx_http_core_srv_conf_t *server =
-            ngx_http_conf_get_module_srv_conf(cf, ngx_http_core_module);
-        ngx_http_hivemind_get_server_settings(server)->uses_cluster = true;
-    }
+    const ngx_http_core_srv_conf_t *server =
+        ngx_http_conf_get_module_srv_conf(cf, ngx_http_core_module);
+    const struct ngx_hivemind_upstream *upstream =
+        note_block_upstreams(cf, ngx_http_hivemind_get_server_settings(server));
     location->body_bytes_max = core->client_max_body_size;
     if (upstream && upstream->by_vhost) {
         core->client_max_body_size = 0;

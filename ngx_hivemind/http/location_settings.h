@@ -22,6 +22,8 @@ struct ngx_http_hivemind_location {
     ngx_flag_t site_rules;
     /* Only for a server: one of its locations names an upstream with `hivemind`. */
     bool uses_cluster;
+    /* Only for a server: the last upstream without `hivemind` that a location names, or NULL. */
+    const ngx_http_upstream_srv_conf_t *other_upstream;
     /* Only for a server: it is a guarded block (guarded_servers.h). */
     bool is_guarded;
     /* Only for a server: its `ssl_certificate` is $hivemind_certificate. */

@@ -10,6 +10,7 @@
 #include "ngx_hivemind/http/location_settings.h"
 #include "ngx_hivemind/http/login_check.h"
 #include "ngx_hivemind/http/readiness_page.h"
+#include "ngx_hivemind/http/relay_servers.h"
 #include "ngx_hivemind/http/request_id.h"
 #include "ngx_hivemind/http/request_steps.h"
 #include "ngx_hivemind/http/server_selection.h"
@@ -63,7 +64,8 @@ static ngx_int_t finish_configuration(ngx_conf_t *cf)
         ngx_http_hivemind_index_request_id(cf) != NGX_OK ||
         ngx_http_hivemind_check_exempt_servers(cf, core) != NGX_OK ||
         ngx_http_hivemind_add_server_selection(cf, core) != NGX_OK ||
-        ngx_http_hivemind_guard_servers(cf, core) != NGX_OK) {
+        ngx_http_hivemind_guard_servers(cf, core) != NGX_OK ||
+        ngx_http_hivemind_list_relays(cf, core) != NGX_OK) {
         return NGX_ERROR;
     }
     return ngx_http_hivemind_check_upstreams(cf);

@@ -15,6 +15,13 @@ struct ngx_hivemind_user {
     gid_t gid;
 };
 
+/* A relay of `announce --to` in this nginx. */
+struct ngx_hivemind_relay {
+    struct hm_name service;
+    uint16_t port;
+    struct hm_addr target; /* a loopback address */
+};
+
 /* Configuration from the hivemind { } block of one cycle. */
 struct ngx_hivemind_conf {
     ngx_flag_t configured;
@@ -45,6 +52,7 @@ struct ngx_hivemind_conf {
     ngx_ssl_t *backend_tls;
     ngx_str_t local_items;    /* the value of this node's record (local_config.h) */
     ngx_str_t hiding_servers; /* see hiding_servers.h */
+    ngx_array_t relays;       /* of struct ngx_hivemind_relay */
     bool has_control;
     /* Descriptor of the new control socket, until the cycle has started; -1: none. */
     int new_control_fd;

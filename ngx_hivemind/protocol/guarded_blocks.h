@@ -6,3 +6,7 @@
 /* A server with this name admits only its own machine and the nginx members. The block has
  * `satisfy any; deny all;`, which the module overrides for these peers. */
 #define HM_NGINX_GUARDED_NAME "hivemind.files"
+
+/* The relay of `announce --to` has a second name: this prefix and the name of its service. Its only
+ * `proxy_pass` names the target. */
+#define HM_NGINX_RELAY_NAME_PREFIX "hivemind.relay."

@@ -8,7 +8,7 @@
 #include "core/service/check_tag.h"
 #include "core/service/lost_check.h"
 #include "core/service/managed_check.h"
-#include "core/service/tags.h"
+#include "core/service/relay_tag.h"
 #include "core/wire/legacy_phrases.h"
 #include "modules/commands/lib/installer/request.h"
 
@@ -266,13 +266,49 @@ static bool was_never_open(const struct hm_instance_view *instance)
     return instance->condition == HM_CONDITION_HEALTHY && instance->health != HM_HEALTH_PASSING;
 }
 
-/* Returns true, and appends the reason, if a port has neither a listener nor a port forward. A
+/* Returns true, and appends the reason, if a port has neither a listener nor a port forward. */
+static bool is_closed_at(const struct hm_addr *addr, struct hm_buf *why)
+{
+    return !hm_port_is_open(addr, why) && !hm_port_accepts_connections(addr);
+}
+
+/* Tests the announced port, and the target of a relay. Sets `closed` if the result is true. A
  * disabled check says that only other machines may be able to connect. */
 static bool is_port_closed(const struct hm_doctor *doctor, const struct hm_instance_view *instance,
-                           struct hm_buf *why)
+                           struct hm_addr *closed, struct hm_buf *why)
 {
-    return !is_check_disabled(doctor, instance) && !hm_port_is_open(&instance->addr, why) &&
-           !hm_port_accepts_connections(&instance->addr);
+    if (is_check_disabled(doctor, instance)) {
+        return false;
+    }
+    *closed = instance->addr;
+    if (is_closed_at(closed, why)) {
+        return true;
+    }
+    *closed = hm_tags_relay_target(instance->tags, instance->tags_count);
+    return !hm_addr_is_none(closed) && is_closed_at(closed, why);
+}
+
+/* An application on the machine's address is open to the network, without the rules of its site. */
+static void advise_listener(struct hm_doctor *doctor, const struct hm_instance_view *instance,
+                            const struct hm_addr *closed)
+{
+    const char *service = instance->service.text;
+    struct hm_addr loopback;
+    if (hm_port_find_loopback_listener(closed, &loopback)) {
+        hm_doctor_fix(doctor,
+                      "# if this machine runs nginx, run `hivemind announce %s PORT --to %s`, with "
+                      "a free PORT",
+                      service, HM_ADDR_TEXT(&loopback));
+        hm_doctor_fix(doctor,
+                      "# without nginx, let %s listen on %s, behind a firewall that admits only "
+                      "the nginx machines. After --to, remove this registration:",
+                      service, HM_ADDR_TEXT(closed));
+        return;
+    }
+    hm_doctor_fix(doctor,
+                  "# start %s so that it listens on %s; or, if the service no longer runs "
+                  "here, remove it:",
+                  strcmp(service, HM_SITES_SERVICE) == 0 ? "nginx" : service, HM_ADDR_TEXT(closed));
 }
 
 /* Checks the instances of this machine. Adds the name of each faulty service to `faulty`. */
@@ -285,7 +321,8 @@ static void check_local_instances(struct hm_doctor *doctor, const char *host, js
         HM_LOCAL(hm_buf, why);
         bool is_own = strcmp(instance->host.text, host) == 0;
         size_t before = doctor->problems.count;
-        bool is_closed = is_own && is_port_closed(doctor, instance, &why);
+        struct hm_addr closed = {};
+        bool is_closed = is_own && is_port_closed(doctor, instance, &closed, &why);
         bool is_nginx = strcmp(service, HM_SITES_SERVICE) == 0;
         if (is_closed && is_nginx && hm_doctor_has_problem(doctor, "nginx-process")) {
             json_object_set_new(faulty, service, json_true()); /* that finding has the fix */
@@ -293,17 +330,14 @@ static void check_local_instances(struct hm_doctor *doctor, const char *host, js
             const struct hm_conf_node *item = find_item(doctor, instance);
             hm_doctor_problem(doctor, "%s, where service %s is registered", hm_buf_text(&why),
                               service);
-            hm_doctor_fix(doctor,
-                          "# start %s so that it listens on %s; or, if the service no longer runs "
-                          "here, remove it:",
-                          is_nginx ? "nginx" : service, HM_ADDR_TEXT(&instance->addr));
+            advise_listener(doctor, instance, &closed);
             if (item) {
                 hm_doctor_fix(doctor, "${EDITOR:-vi} +%u %s", item->origin.line, item->origin.file);
                 hm_doctor_fix_reload(doctor);
             } else {
                 hm_doctor_fix(doctor, "hivemind withdraw %s %u", service, instance->addr.port);
             }
-            if (!is_nginx && was_never_open(instance)) {
+            if (!is_nginx && was_never_open(instance) && hm_addr_equal(&closed, &instance->addr)) {
                 hm_doctor_fix(
                     doctor,
                     "# DNS omits a port that refuses local connections while another instance "

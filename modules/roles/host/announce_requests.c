@@ -3,6 +3,7 @@
 #include "core/service/dropped_settings.h"
 #include "core/service/lost_check.h"
 #include "core/service/name_list.h"
+#include "core/service/relay_tag.h"
 #include "core/service/rule_tags.h"
 #include "core/service/tags.h"
 #include "modules/roles/host/extension.h"
@@ -91,6 +92,26 @@ static enum hm_status check_address(const struct hm_host *host, const struct hm_
     return HM_BAD_ARGUMENT;
 }
 
+/* Services on loopback trust local clients, so only root may direct the checks there, or away from
+ * the application. On failure, puts a message in `why`. `before` may be nullptr. */
+static enum hm_status check_relay(const struct hm_host_service *own,
+                                  const struct hm_host_service *before, bool is_privileged,
+                                  struct hm_buf *why)
+{
+    const struct hm_service *service = &own->service;
+    const char *previous =
+        before ? hm_tags_relay_text(before->service.tags, before->service.tags_count) : "";
+    if (strcmp(hm_tags_relay_text(service->tags, service->tags_count), previous) == 0 ||
+        (is_privileged && !hm_host_container(own))) {
+        return HM_OK;
+    }
+    hm_buf_printf(why,
+                  "cannot set, change or remove the tag " HM_RELAY_TAG " of service '%s' on port "
+                  "%u: the tag belongs to a relay. Run `hivemind announce --to` as root",
+                  service->name.text, service->port);
+    return HM_DENIED;
+}
+
 static bool is_successor(const struct hm_service *added, const struct hm_service *old)
 {
     return hm_name_equal_nocase(&added->name, &old->name) ||
@@ -147,6 +168,9 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
     const char *holder = is_new ? NULL : hm_host_container(before);
     const char *container = hm_host_container(own);
     *status = check_address(host, own, is_privileged, why);
+    if (*status == HM_OK) {
+        *status = check_relay(own, before, is_privileged, why);
+    }
     if (*status != HM_OK) {
         ; /* `why` has the reason */
     } else if (before && (before->config_origin ||

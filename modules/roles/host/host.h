@@ -54,8 +54,9 @@ uint64_t hm_host_publish(struct hm_host *host);
  * health. Adding a check therefore does not take a service out of rotation. */
 void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
                         struct hm_host_service *after);
-/* Announces a service, replacing any with the same identity. A custom address requires
- * `is_privileged`. If the service is rejected, returns NULL and sets `status` and `why`. */
+/* Announces a service, replacing any with the same identity. A custom address and a change of
+ * HM_RELAY_TAG require `is_privileged`. If the service is rejected, returns NULL and sets `status`
+ * and `why`. */
 struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_service *service,
                                          bool is_privileged, enum hm_status *status,
                                          struct hm_buf *why);

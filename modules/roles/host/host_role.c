@@ -4,6 +4,7 @@
 #include "core/private_api/notice_calls.h"
 #include "core/service/lost_check.h"
 #include "core/service/name_list.h"
+#include "core/service/relay_tag.h"
 #include "core/service/rule_tags.h"
 #include "core/service/shutdown_tag.h"
 #include "core/service/tags.h"
@@ -224,11 +225,18 @@ static enum hm_status init_host(struct hm_module_ctx *ctx, const struct hm_conf_
     return HM_OK;
 }
 
+static struct hm_addr find_checked_addr(const struct hm_host *host,
+                                        const struct hm_service *service)
+{
+    const struct hm_addr announced = hm_host_addr(host, service);
+    return hm_tags_application_address(service->tags, service->tags_count, &announced);
+}
+
 static void start_check(struct hm_host *host, struct hm_host_service *service,
                         enum hm_health health)
 {
     if (service->plan.every_ms != 0) {
-        struct hm_addr addr = hm_host_addr(host, &service->service);
+        struct hm_addr addr = find_checked_addr(host, &service->service);
         service->check =
             hm_check_new(&host->checks, &service->plan, &service->service.name, &addr, health);
     }
@@ -295,7 +303,7 @@ void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
     if (is_held && after->plan.reported) {
         health = HM_HEALTH_UNKNOWN; /* hm_check_wait cannot hold a TTL check */
     }
-    struct hm_addr addr = hm_host_addr(host, &after->service);
+    struct hm_addr addr = find_checked_addr(host, &after->service);
     after->service.draining = hm_host_is_drained(host, after);
     if (before && before->check && hm_check_matches_plan(before->check, &after->plan, &addr)) {
         after->check = before->check;

@@ -3,6 +3,7 @@
 #include "core/conf/value.h"
 #include "core/service/instance_key.h"
 #include "core/service/lost_check.h"
+#include "core/service/relay_tag.h"
 #include "core/service/rule_tags.h"
 #include "core/service/service_rules.h"
 #include "core/service/site_selection.h"
@@ -58,6 +59,10 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service,
         /* `hivemind announce` writes the checks that accompany a command as tags. */
         own->plan.next = hm_alloc(1, sizeof *own->plan.next);
         *own->plan.next = hm_check_plan_of_tags(service, host);
+    }
+    const struct hm_addr target = hm_tags_relay_target(service->tags, service->tags_count);
+    if (!hm_addr_is_none(&target)) { /* the relay stays open when the application stops */
+        hm_check_plan_add_port_check(&own->plan);
     }
     bool is_udp =
         HM_FIND(copy->tags, copy->tags_count, tag, hm_name_is(&tag->name, HM_UDP_TAG)) != NULL;

@@ -94,6 +94,21 @@ bool hm_port_is_open(const struct hm_addr *addr, struct hm_buf *why)
     return false;
 }
 
+bool hm_port_find_loopback_listener(const struct hm_addr *addr, struct hm_addr *out)
+{
+    struct hm_port_lookup_entry held[HM_HELD_PORTS_MAX];
+    size_t count;
+    if (hm_addr_is_loopback(addr) || !hm_port_lookup_find(addr->port, held, &count)) {
+        return false;
+    }
+    const struct hm_port_lookup_entry *found =
+        HM_FIND(held, count, one, one->listens && one->tcp && hm_addr_is_loopback(&one->addr));
+    if (found) {
+        *out = found->addr;
+    }
+    return found != nullptr;
+}
+
 bool hm_port_accepts_connections(const struct hm_addr *addr)
 {
     HM_AUTO_CLOSE int fd = hm_socket_connect(addr, SOCK_STREAM);

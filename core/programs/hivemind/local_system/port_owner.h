@@ -26,6 +26,9 @@ void hm_port_owner_parse_unit(struct hm_bytes cgroup, char out[HM_UNIT_BYTES]);
  * for clients' errors: "nothing listens on port 8080". Also true for an address of another machine,
  * which cannot be checked from here. */
 bool hm_port_is_open(const struct hm_addr *addr, struct hm_buf *why);
+/* Returns true, and sets `out`, if a process listens on this TCP port at a loopback address, but
+ * the announced address `addr` is another address. */
+bool hm_port_find_loopback_listener(const struct hm_addr *addr, struct hm_addr *out);
 /* Returns true if a TCP connection succeeds within a second, perhaps through a port forward. */
 bool hm_port_accepts_connections(const struct hm_addr *addr);
 /* Appends a description such as "dnsmasq (pid 411, dnsmasq.service) at UDP 0.0.0.0:53". */

@@ -124,6 +124,20 @@ struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, con
     return plan;
 }
 
+void hm_check_plan_add_port_check(struct hm_check_plan *plan)
+{
+    while (plan->next && !plan->listens) {
+        plan = plan->next;
+    }
+    if (plan->every_ms == 0) {
+        hm_check_plan_fini(plan);
+        *plan = default_plan();
+    } else if (!plan->listens) {
+        plan->next = hm_alloc(1, sizeof *plan->next);
+        *plan->next = default_plan();
+    }
+}
+
 /* Characters that would end the path or the line of a request. */
 static const char not_in_a_path[] =
     "\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f\x10"

@@ -4,7 +4,7 @@
 #include "core/programs/hivemind/commands/services/propagation_output.h"
 #include "core/programs/hivemind/local_system/port_owner.h"
 #include "core/service/availability_text.h"
-#include "core/service/tags.h"
+#include "core/service/relay_tag.h"
 
 #include <hivemind/system.h>
 
@@ -21,6 +21,11 @@ void hm_health_wait_check_option(const struct hm_invocation *invocation, struct 
     }
 }
 
+static struct hm_addr find_application(const struct hm_instance_view *instance)
+{
+    return hm_tags_application_address(instance->tags, instance->tags_count, &instance->addr);
+}
+
 /* An instance of unknown health is served even if its application has never started, and a check
  * may test another port, so the instance's port is tested here. A port without a local listener may
  * be forwarded to a container. */
@@ -31,12 +36,12 @@ static bool is_ready(const struct hm_instance_view *instance)
     if (!instance->passing || (is_udp && instance->health == HM_HEALTH_PASSING)) {
         return instance->passing;
     }
-    if (hm_route_is_own(&instance->addr)) {
+    const struct hm_addr addr = find_application(instance);
+    if (hm_route_is_own(&addr)) {
         HM_LOCAL(hm_buf, ignored);
-        return hm_port_is_open(&instance->addr, &ignored) ||
-               hm_port_accepts_connections(&instance->addr);
+        return hm_port_is_open(&addr, &ignored) || hm_port_accepts_connections(&addr);
     }
-    return is_udp || hm_port_accepts_connections(&instance->addr); /* remote UDP cannot be tested */
+    return is_udp || hm_port_accepts_connections(&addr); /* remote UDP cannot be tested */
 }
 
 /* Returns true if all selected instances of this host are ready. Otherwise sets `reason`.
@@ -65,8 +70,9 @@ static bool are_instances_ready(struct hm_client *client, const struct hm_change
         struct hm_bytes cause = unready->passing
                                     ? hm_bytes_of_text(hm_condition_text(HM_CONDITION_CLOSED))
                                     : unready->reason;
+        const struct hm_addr addr = find_application(unready);
         hm_buf_clear(reason);
-        hm_buf_printf(reason, "%s at %s: %.*s", unready->service.text, HM_ADDR_TEXT(&unready->addr),
+        hm_buf_printf(reason, "%s at %s: %.*s", unready->service.text, HM_ADDR_TEXT(&addr),
                       HM_TEXT(cause));
         return false;
     }

@@ -158,7 +158,19 @@ int hm_change_request(struct hm_invocation *invocation, const struct hm_message 
 void hm_warn_closed_port(const struct hm_name *service, const struct hm_addr *addr)
 {
     HM_LOCAL(hm_buf, why);
-    if (!hm_port_is_open(addr, &why) && !hm_port_accepts_connections(addr)) {
+    struct hm_addr loopback;
+    if (hm_port_is_open(addr, &why) || hm_port_accepts_connections(addr)) {
+        return;
+    }
+    if (hm_port_find_loopback_listener(addr, &loopback)) {
+        hm_print_error(
+            "warning: %s, so connections to %s will fail. On a machine that runs nginx, withdraw "
+            "the service, and run `hivemind announce %s PORT --to %s` as root, with a free PORT. "
+            "Elsewhere, let the application listen on %s, behind a firewall that admits only the "
+            "nginx machines",
+            hm_buf_text(&why), service->text, service->text, HM_ADDR_TEXT(&loopback),
+            HM_ADDR_TEXT(addr));
+    } else {
         hm_print_error(
             "warning: %s. Connections to %s will fail until the application listens on %s",
             hm_buf_text(&why), service->text, HM_ADDR_TEXT(addr));
