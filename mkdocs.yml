@@ -47,6 +47,7 @@ nav:
           - Sticky sessions: how-to/sticky-sessions.md
           - Routes, allowlists and redirects: how-to/declared-sites.md
           - HTTPS backends: how-to/https-backends.md
+          - Static files: how-to/static-files.md
           - gRPC: how-to/grpc.md
           - Logins: how-to/login.md
           - Your own nginx directives: how-to/customize-nginx.md

@@ -2,9 +2,9 @@
 # start afterwards. debian/rules copies this text into the maintainer scripts, since postrm runs after the
 # package's files are gone. The script sets $deleted to one of:
 #
-#   http-module     ngx_hivemind.so, and the nginx files that `hivemind init` wrote
+#   http-module     ngx_hivemind.so, and the nginx files that `hivemind init` and `hivemind announce` wrote
 #   stream-module   ngx_stream_hivemind.so
-#   node-files      /etc/hivemind and /var/lib/hivemind, and the nginx files of `init` if they use the former
+#   node-files      /etc/hivemind and /var/lib/hivemind, and those nginx files if the files of `init` use the former
 #
 # The text sets $nginx_conf to the path of nginx.conf, if nginx is installed.
 # The files are parsed here because `nginx -T` prints nothing if the configuration has an unrelated error.
@@ -33,7 +33,8 @@ sub identify_file { return join ':', (stat $_[0])[0, 1] }
 my $disables_init_files = $deleted eq 'http-module'
     || ($deleted eq 'node-files' && read_text($node_file) =~ m{/etc/hivemind/});
 my @managed = (bsd_glob('/usr/share/nginx/modules-available/mod-*-hivemind.conf'),
-    $disables_init_files ? ($node_file, "$directory/conf.d/hivemind.conf") : ());
+    $disables_init_files ? ($node_file, "$directory/conf.d/hivemind.conf",
+        bsd_glob("$directory/conf.d/hivemind-files-*.conf")) : ());
 my %is_managed = map { identify_file($_) => 1 } grep { -f } @managed;
 
 # Collects the directives of a file and of the files that it includes. @blocks names the enclosing blocks.

@@ -21,6 +21,7 @@
     extern const struct hm_control_hooks hm_##name##_control_hooks __attribute__((weak));   \
     extern const struct hm_admin hm_##name##_admin __attribute__((weak));                   \
     extern const struct hm_host_extension hm_##name##_host_extension __attribute__((weak)); \
+    extern const struct hm_block_hooks hm_##name##_block_hooks __attribute__((weak));       \
     extern const struct hm_commands hm_##name##_commands __attribute__((weak));             \
     extern const struct hm_http_routes hm_##name##_http_routes __attribute__((weak));
 HM_MODULE_LIST

@@ -14,14 +14,15 @@
 #include <dlfcn.h>
 #include <nss.h>
 
-#define MODULE(name)             \
-    {#name,                      \
-     &hm_##name##_module,        \
-     &hm_##name##_commands,      \
-     &hm_##name##_http_routes,   \
-     &hm_##name##_control_hooks, \
-     &hm_##name##_admin,         \
-     &hm_##name##_host_extension},
+#define MODULE(name)              \
+    {#name,                       \
+     &hm_##name##_module,         \
+     &hm_##name##_commands,       \
+     &hm_##name##_http_routes,    \
+     &hm_##name##_control_hooks,  \
+     &hm_##name##_admin,          \
+     &hm_##name##_host_extension, \
+     &hm_##name##_block_hooks},
 const struct hm_builtin hm_builtins[] = {HM_MODULE_LIST{0}};
 
 /* Limits lookups to the sources that are built into libc. All others are shared objects, too. */

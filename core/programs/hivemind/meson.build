@@ -37,6 +37,7 @@ cli_files_without_main = files(
   'commands/run.c',
   'commands/schema.c',
   'commands/services/announce.c',
+  'commands/services/block_options.c',
   'commands/services/change_effect.c',
   'commands/services/declared_services.c',
   'commands/services/health_wait.c',

@@ -10,6 +10,7 @@ static const struct hm_doctor_check checks[] = {
     {"nginx-restart", hm_check_nginx_loaded, .runs_before = "resolver"},
     {"nginx-connections", hm_check_nginx_connections, .runs_before = "resolver"},
     {"nginx-files", hm_check_nginx_files, .runs_before = "resolver"},
+    {"nginx-blocks", hm_check_nginx_blocks, .runs_before = "resolver"},
     {"nginx-logins", hm_check_nginx_logins, .runs_before = "resolver"},
     {"nginx-proxies", hm_check_nginx_proxies, .runs_before = "resolver"},
     {"certificates", hm_check_certificates, .runs_before = "backups"},

@@ -11,6 +11,7 @@ hm_doctor_run hm_check_nginx_running;
 hm_doctor_run hm_check_nginx_loaded;
 hm_doctor_run hm_check_nginx_connections;
 hm_doctor_run hm_check_nginx_files;
+hm_doctor_run hm_check_nginx_blocks;
 hm_doctor_run hm_check_nginx_logins;
 hm_doctor_run hm_check_nginx_proxies;
 hm_doctor_run hm_check_certificates;

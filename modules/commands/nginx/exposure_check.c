@@ -3,6 +3,7 @@
 #include "core/service/site_declaration.h"
 #include "core/wire/site_requests.h"
 #include "modules/commands/nginx/admin.h"
+#include "modules/commands/nginx/blocks/block_kinds.h"
 
 #include "core/conf/networks.h"
 #include "core/io/os/interface_addresses.h"
@@ -205,7 +206,9 @@ void hm_check_exposed_backends(struct hm_doctor *doctor)
     add_declared_sites(doctor, services, certificates);
     HM_EACH(own.instances_reply.instances, own.instances_reply.instances_count, instance) {
         const char *protection = hm_json_text_at(services, hm_name_lower(&instance->service).text);
-        if (!*protection || !hm_name_is(&instance->host, host) ||
+        bool is_guarded =
+            hm_block_kind_of_tags(instance->tags, instance->tags_count) != HM_BLOCK_NONE;
+        if (!*protection || is_guarded || !hm_name_is(&instance->host, host) ||
             !hm_route_is_own(&instance->addr)) {
             continue;
         }

@@ -2,6 +2,12 @@
 module = {
   'sources': files(
     'admin.c',
+    'blocks/block_changes.c',
+    'blocks/block_check.c',
+    'blocks/block_file.c',
+    'blocks/block_kinds.c',
+    'blocks/block_port.c',
+    'blocks/files_block.c',
     'certificate_problems.c',
     'commands.c',
     'control_side.c',
@@ -15,5 +21,5 @@ module = {
   ),
   'dependencies': [diagnosis, installer, machine_inspection, jansson, sodium],
   'runs_in_node': false,
-  'exports': ['admin', 'commands', 'control_hooks', 'http_routes'],
+  'exports': ['admin', 'block_hooks', 'commands', 'control_hooks', 'http_routes'],
 }

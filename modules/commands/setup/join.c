@@ -511,8 +511,8 @@ static int check_roles(const struct hm_setup *setup, bool moves)
             &text,
             "nginx on this machine is a member, but the new roles do not include nginx. List all "
             "roles with --role, or first remove nginx from the cluster:\n"
-            "  rm %s %s; nginx -s reload",
-            files.node, files.sites);
+            "  rm -f %s %s %s; nginx -s reload",
+            files.node, files.sites, files.blocks);
         why = hm_buf_text(&text);
     }
     if (why) {

@@ -1,5 +1,6 @@
 /* The commands of core/programs/hivemind/output/operations.def, which are also routes of the HTTP
  * API. */
+#include "core/programs/hivemind/commands/services/block_options.h"
 #include "core/programs/hivemind/commands/services/declared_services.h"
 #include "core/programs/hivemind/commands/services/health_wait.h"
 #include "core/programs/hivemind/commands/services/propagation_output.h"
@@ -143,11 +144,12 @@ static int run_undrain(struct hm_invocation *invocation)
     return code;
 }
 
-static int run_withdraw(struct hm_invocation *invocation)
+/* With `has_blocks`, a service without an instance is no error. */
+static int withdraw_instances(struct hm_invocation *invocation, bool has_blocks)
 {
     struct hm_message *request = invocation->own;
     struct hm_change_instance *requested = &request->change_instance;
-    int code;
+    int code = EXIT_OK;
     requested->timeout_ms = invocation->options.timeout_ms;
     HM_LOCAL(hm_change_effect, effect);
     hm_change_effect_begin(&effect, &invocation->client, &requested->service);
@@ -156,8 +158,9 @@ static int run_withdraw(struct hm_invocation *invocation)
     if (hm_change_is_refused(invocation, &effect, request, has_file)) {
         return EXIT_FAILED;
     }
-    if (!has_file ||
-        !hm_undeclare_service(invocation, &requested->service, requested->port, &code)) {
+    bool is_undeclared =
+        has_file && hm_undeclare_service(invocation, &requested->service, requested->port, &code);
+    if (!is_undeclared && !has_blocks) {
         return hm_change_request(invocation, request, &effect, requested->service.text,
                                  " withdrawn,");
     }
@@ -177,6 +180,26 @@ static int run_withdraw(struct hm_invocation *invocation)
         printf("%s withdrawn\n", requested->service.text);
     }
     return hm_change_effect_report(&effect);
+}
+
+/* A block stays while an nginx node may still send requests to its port. */
+static int run_withdraw(struct hm_invocation *invocation)
+{
+    const struct hm_change_instance *requested =
+        &((struct hm_message *)invocation->own)->change_instance;
+    bool has_blocks = hm_addr_is_none(&requested->address) &&
+                      hm_service_has_blocks(&requested->service, requested->port);
+    int code = withdraw_instances(invocation, has_blocks);
+    if (!has_blocks) {
+        return code;
+    }
+    fflush(stdout); /* errors follow the report */
+    if (code != EXIT_OK) {
+        hm_print_error("nginx keeps the port of %s open until this command succeeds",
+                       requested->service.text);
+        return code;
+    }
+    return hm_service_delete_blocks(&requested->service, requested->port);
 }
 
 static void print_summary(const struct hm_control_reply *reply)

@@ -87,6 +87,7 @@ static const struct {
     {"BACKUP", NULL, FILES, {0}},
     {"CONFIG", NULL, FILES, {0}},
     {"PATH", NULL, FILES, {0}},
+    {"DIR", NULL, FILES, {0}},
 };
 
 /* Prints the words of "a|b" that begin with `start`. */

@@ -97,6 +97,13 @@ static void set_files(const char *directory, int size, struct hm_nginx_files *ou
     snprintf(out->sites, sizeof out->sites, "%s/conf.d/hivemind.conf", out->directory);
     snprintf(out->snippet, sizeof out->snippet, "%s" HM_NGINX_SNIPPET, out->directory);
     snprintf(out->includes, sizeof out->includes, "%s" HM_NGINX_INCLUDE_DIRECTORY, out->directory);
+    snprintf(out->blocks, sizeof out->blocks, "%s" HM_NGINX_BLOCK_PREFIX "*.conf", out->directory);
+}
+
+/* Release 1.0 wrote its files to /etc/nginx for every nginx. */
+static bool has_usual_files(void)
+{
+    return access(USUAL_DIRECTORY NODE_FILE, F_OK) == 0;
 }
 
 static bool query_program(struct hm_nginx_install *out)
@@ -108,8 +115,7 @@ static bool query_program(struct hm_nginx_install *out)
                     hm_program_run(argv, ANSWER_MS, &result) == HM_OK && result.exit_code == 0 &&
                     hm_nginx_parse(hm_buf_text(&result.output), out);
     const char *slash = is_found ? strrchr(out->conf, '/') : NULL;
-    /* Release 1.0 wrote its files to /etc/nginx for every nginx. */
-    if (slash && access(USUAL_DIRECTORY NODE_FILE, F_OK) != 0) {
+    if (slash && !has_usual_files()) {
         set_files(out->conf, (int)(slash - out->conf), &out->files);
     } else {
         set_files(USUAL_DIRECTORY, sizeof USUAL_DIRECTORY, &out->files);
@@ -120,7 +126,11 @@ static bool query_program(struct hm_nginx_install *out)
 struct hm_nginx_files hm_nginx_locate_files(void)
 {
     struct hm_nginx_install nginx;
-    (void)query_program(&nginx);
+    if (has_usual_files()) { /* spares every `announce` a run of nginx */
+        set_files(USUAL_DIRECTORY, sizeof USUAL_DIRECTORY, &nginx.files);
+    } else {
+        (void)query_program(&nginx);
+    }
     return nginx.files;
 }
 

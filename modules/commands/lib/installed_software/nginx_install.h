@@ -8,6 +8,9 @@
 #define HM_NGINX_FILE_BYTES    (HM_PROGRAM_PATH_BYTES + 64)
 #define HM_NGINX_PACKAGE       "libnginx-mod-http-hivemind"
 
+/* Below nginx's directory; the port and ".conf" complete the path of a guarded block. */
+#define HM_NGINX_BLOCK_PREFIX "/conf.d/hivemind-files-"
+
 /* The paths of the files that the setup generates. The files need not exist. */
 struct hm_nginx_files {
     char directory[HM_PROGRAM_PATH_BYTES]; /* the directory of nginx.conf, without a final slash */
@@ -15,6 +18,7 @@ struct hm_nginx_files {
     char sites[HM_NGINX_FILE_BYTES];       /* the servers, for the `http` block */
     char snippet[HM_NGINX_FILE_BYTES];     /* for the operator's own servers */
     char includes[HM_NGINX_FILE_BYTES];    /* directory for the operator, with a final slash */
+    char blocks[HM_NGINX_FILE_BYTES];      /* a pattern for the guarded blocks of `announce` */
 };
 
 struct hm_nginx_install {

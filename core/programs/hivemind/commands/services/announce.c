@@ -1,6 +1,8 @@
 /* `hivemind announce`: announces a service of this host, and waits until DNS and nginx serve it. */
 #include "core/base/words.h"
 #include "core/conf/quoting.h"
+#include "core/io/os/interface_addresses.h"
+#include "core/programs/hivemind/commands/services/block_options.h"
 #include "core/programs/hivemind/commands/services/declared_services.h"
 #include "core/programs/hivemind/commands/services/health_wait.h"
 #include "core/programs/hivemind/commands/services/propagation_output.h"
@@ -48,12 +50,15 @@ struct arguments {
     const char *commands[CHECK_COMMANDS_MAX]; /* the values of --check that are commands */
     uint32_t command_count;
     bool takes_over;
+    struct hm_block_options block;
 };
 
 static const struct argp_option options[] = {
     {"vhost", 'H', "NAME", 0,
      "Publish the service under NAME without a site file: for a preview, or for a public site "
      "without routes, allowlists or logins. Can be repeated"},
+    HM_OPTION_FILES,
+    HM_OPTION_SPA,
     {"internal", KEY_INTERNAL, 0, 0,
      "Serve the virtual hosts only while the site file gives them an IP allowlist"},
     {"sticky", KEY_STICKY, "COOKIE", OPTION_ARG_OPTIONAL,
@@ -297,6 +302,11 @@ static void check_announce(struct hm_invocation *invocation, struct argp_state *
     own->announce.tags = own->tags;
     own->announce.vhosts = own->vhosts;
     own->announce.timeout_ms = invocation->options.timeout_ms;
+    hm_block_options_read(invocation, state, &own->announce, &own->block);
+    if (own->block.request.kind != HM_BLOCK_NONE && hm_invocation_option(invocation, KEY_LABEL)) {
+        argp_error(state, "a container label cannot configure nginx. Run `hivemind announce` with "
+                          "these options as root");
+    }
     check_site_settings(&own->announce, state);
     hm_health_wait_check_option(invocation, state);
     if (hm_invocation_option(invocation, HM_KEY_WAIT_HEALTHY) &&
@@ -575,6 +585,41 @@ static int send_announcement(struct hm_invocation *invocation, const struct hm_m
     return hm_change_send(invocation, &marked, reply);
 }
 
+/* Returns EXIT_OK if the node has responded to `request`, which this function completes. */
+static int submit_instance(struct hm_invocation *invocation, const struct hm_instance_view *before,
+                           bool is_replacement, struct hm_message *request,
+                           struct hm_message *reply)
+{
+    const struct arguments *own = invocation->own;
+    int code = own->takes_over ? take_over_vhosts(invocation, &own->announce) : EXIT_OK;
+    if (code != EXIT_OK) {
+        return code;
+    }
+    bool are_sites_declared =
+        is_replacement && hm_sites_are_declared(&invocation->client, before, &own->announce);
+    if (own->command_count) {
+        code = declare_service(invocation);
+        if (code != EXIT_OK) {
+            return code;
+        }
+        if (before) {
+            warn_dropped_by_reload(before, &own->announce, are_sites_declared);
+        }
+        request->announce.weight = 0; /* the configuration file sets the weight and the tags */
+        request->announce.tags_count = 0;
+    }
+    return send_announcement(invocation, request, are_sites_declared, reply);
+}
+
+/* Returns true if the announcement needs a guarded block, or could take the port of such a block.
+ */
+static bool concerns_block(const struct arguments *own, bool is_repeated)
+{
+    struct hm_addr address = hm_tags_address(own->tags, own->announce.tags_count);
+    bool is_local = hm_addr_is_none(&address) || hm_route_is_own(&address);
+    return own->block.request.kind != HM_BLOCK_NONE || (is_local && !is_repeated);
+}
+
 static int announce_instance(struct hm_invocation *invocation)
 {
     const struct arguments *own = invocation->own;
@@ -593,25 +638,14 @@ static int announce_instance(struct hm_invocation *invocation)
     if (hm_change_is_refused(invocation, &effect, &request, own->command_count > 0)) {
         return EXIT_FAILED;
     }
-    int code = own->takes_over ? take_over_vhosts(invocation, &own->announce) : EXIT_OK;
-    if (code != EXIT_OK) {
-        return code;
+    struct hm_block_change *block = nullptr;
+    if (concerns_block(own, before && !is_replacement) &&
+        !hm_block_begin_change(&invocation->client, &own->block.request, &block)) {
+        return EXIT_FAILED;
     }
-    bool are_sites_declared =
-        is_replacement && hm_sites_are_declared(&invocation->client, before, &own->announce);
     struct hm_message reply;
-    if (own->command_count) {
-        code = declare_service(invocation);
-        if (code != EXIT_OK) {
-            return code;
-        }
-        if (before) {
-            warn_dropped_by_reload(before, &own->announce, are_sites_declared);
-        }
-        request.announce.weight = 0; /* the configuration file sets the weight and the tags */
-        request.announce.tags_count = 0;
-    }
-    code = send_announcement(invocation, &request, are_sites_declared, &reply);
+    int code = submit_instance(invocation, before, is_replacement, &request, &reply);
+    hm_block_end_change(block, code == EXIT_OK && hm_change_is_applied(&reply));
     if (code != EXIT_OK) {
         return code;
     }
@@ -664,7 +698,8 @@ const struct hm_command hm_command_announce = {
            "unless you use --wait-healthy. The exit code is 1 if a virtual host is rejected, if a "
            "declared site or route would lose its last instance, if the traffic split causes "
            "an outage, or if the port has changed hands "
-           "between a public and a restricted service. It is "
+           "between a public and a restricted service. With --files, it is also 1 if nginx cannot "
+           "read DIR or open PORT. It is "
            "5 if the announcement was sent to the nodes but cannot be committed because there is "
            "no quorum.",
     .local_option = KEY_LABEL,

@@ -236,6 +236,7 @@ static const void *find_builtin_export(const struct hm_builtin *builtin, const c
         const void *address;
     } exports[] = {
         {"hm_admin", builtin->admin},
+        {"hm_block_hooks", builtin->block_hooks},
         {"hm_commands", builtin->commands},
         {"hm_control_hooks", builtin->control_hooks},
         {"hm_host_extension", builtin->host_extension},
@@ -417,6 +418,15 @@ const struct hm_host_extension *hm_loader_host_extension(const char *name, struc
     HM_LOCAL(hm_loader, loader);
     hm_loader_add_defaults(&loader);
     return find_export(&loader, name, "hm_host_extension", error);
+}
+
+/* ---- the hooks of `announce` and `withdraw` ---- */
+
+const struct hm_block_hooks *hm_loader_block_hooks(const char *name, struct hm_buf *error)
+{
+    HM_LOCAL(hm_loader, loader);
+    hm_loader_add_defaults(&loader);
+    return find_export(&loader, name, "hm_block_hooks", error);
 }
 
 /* ---- control sides ---- */

@@ -21,6 +21,7 @@ struct hm_builtin {
     const struct hm_control_hooks *control_hooks;   /* NULL: none */
     const struct hm_admin *admin;                   /* NULL: none */
     const struct hm_host_extension *host_extension; /* NULL: none */
+    const struct hm_block_hooks *block_hooks;       /* NULL: none */
 };
 extern const struct hm_builtin hm_builtins[] __attribute__((weak));
 
@@ -81,6 +82,8 @@ bool hm_loader_find_dns_filter(const struct hm_loader *loader, const char *name,
  * programs without a loader, such as the simulator. */
 const struct hm_host_extension *hm_loader_host_extension(const char *name, struct hm_buf *error)
     __attribute__((weak));
+/* Like hm_loader_host_extension, for the export hm_block_hooks. */
+const struct hm_block_hooks *hm_loader_block_hooks(const char *name, struct hm_buf *error);
 /* Returns true if role http can serve and document this path of the module NAME. Otherwise appends
  * the rest of a sentence that begins with the path to `fault`, and role http ignores the path. */
 bool hm_loader_check_http_path(const struct hm_http_path *path, const char *name,

@@ -1,0 +1,119 @@
+#include "modules/commands/nginx/blocks/block_file.h"
+
+#include "core/base/hash.h"
+#include "core/io/os/text_file.h"
+#include "core/programs/hivemind/local_system/generated_file.h"
+#include "ngx_hivemind/protocol/guarded_blocks.h"
+
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Begins the line "#owner SERVICE OPTION". Later releases must still read that line. */
+#define OWNER_MARK   "#owner"
+#define PROBE_PREFIX "/.hivemind/block/"
+
+/* ---- reading ---- */
+
+static void read_owner(struct hm_bytes text, struct hm_block_file *out)
+{
+    struct hm_bytes line;
+    while (hm_text_line(&text, &line)) {
+        char option[HM_NAME_MAX + 1];
+        if (!hm_text_is(hm_text_word(&line), OWNER_MARK)) {
+            continue;
+        }
+        struct hm_bytes service = hm_text_word(&line);
+        if (hm_text_copy(hm_text_word(&line), option, sizeof option) &&
+            hm_name_set(&out->service, (const char *)service.data, service.size)) {
+            out->kind = hm_block_kind_of_option(option);
+        }
+        return;
+    }
+}
+
+bool hm_block_file_read(const struct hm_nginx_files *nginx, uint16_t port,
+                        struct hm_block_file *out)
+{
+    HM_LOCAL(hm_buf, text);
+    *out = (struct hm_block_file){.port = port};
+    (void)snprintf(out->path, sizeof out->path, "%s" HM_NGINX_BLOCK_PREFIX "%u.conf",
+                   nginx->directory, port);
+    if (!hm_text_read(out->path, &text)) {
+        return false;
+    }
+    read_owner(hm_buf_view(&text), out);
+    return true;
+}
+
+void hm_block_files_list(const struct hm_nginx_files *nginx, struct hm_block_files *out)
+{
+    HM_AUTO(globfree) glob_t found = {};
+    (void)glob(nginx->blocks, 0, nullptr, &found);
+    HM_EACH(found.gl_pathv, found.gl_pathc, path) {
+        struct hm_block_file file;
+        uint16_t port = (uint16_t)strtoul(strrchr(*path, '-') + 1, nullptr, 10);
+        if (hm_block_file_read(nginx, port, &file) && file.kind != HM_BLOCK_NONE &&
+            strcmp(file.path, *path) == 0) {
+            HM_APPEND(out->items, out->count) = file;
+        }
+    }
+}
+
+void hm_block_files_fini(struct hm_block_files *files)
+{
+    hm_free(files->items);
+    *files = (struct hm_block_files){};
+}
+
+/* ---- writing ---- */
+
+/* The block listens on all addresses, so that it survives a change of the machine's address. */
+static void write_guard(const struct hm_block_request *request, struct hm_buf *out)
+{
+    hm_buf_printf(out,
+                  OWNER_MARK " %s %s\n"
+                             "# To remove this file, run `hivemind withdraw %s %u`.\n"
+                             "server {\n"
+                             "    listen %u;\n",
+                  request->service.text, hm_block_get_template(request->kind)->option,
+                  request->service.text, request->port, request->port);
+    if (access("/proc/net/if_inet6", F_OK) == 0) {
+        hm_buf_printf(out, "    listen [::]:%u;\n", request->port);
+    }
+    hm_buf_append_text(out, "    server_name " HM_NGINX_GUARDED_NAME
+                            ";  # special name: admits this machine and the nginx members\n"
+                            "    satisfy any;\n"
+                            "    deny all;\n"
+                            "    # The proxy applies the site's rules, limits and logs.\n"
+                            "    hivemind_site_rules off;\n"
+                            "    limit_conn_dry_run on;\n"
+                            "    limit_req_dry_run on;\n"
+                            "    limit_conn_log_level info;\n"
+                            "    limit_req_log_level info;\n"
+                            "    access_log off;\n");
+}
+
+bool hm_block_file_generate(const struct hm_block_request *request, struct hm_buf *text,
+                            struct hm_buf *probe_path)
+{
+    HM_LOCAL(hm_buf, block);
+    HM_LOCAL(hm_buf, readiness);
+    write_guard(request, &block);
+    if (!hm_block_get_template(request->kind)->write_directives(request, &block, &readiness)) {
+        return false;
+    }
+    /* Just after a reload, workers with the previous block still respond. */
+    hm_buf_printf(probe_path, PROBE_PREFIX "%08x", hm_crc32c(0, hm_buf_view(&block)));
+    hm_buf_printf(
+        &block,
+        "    # Shows `hivemind announce` that nginx has loaded this version of the file.\n"
+        "    location = %s { %s }\n"
+        "    location ^~ " PROBE_PREFIX " { return 404; }\n"
+        "}\n",
+        hm_buf_text(probe_path), hm_buf_text(&readiness));
+    hm_generated_file_seal("hivemind announce", hm_buf_view(&block), text);
+    return true;
+}

@@ -1,0 +1,33 @@
+/* The file of a guarded block, conf.d/hivemind-files-PORT.conf in nginx's directory. Every kind has
+ * this name, so a port has at most one block. Any user can read the file. */
+#pragma once
+
+#include "modules/commands/lib/installed_software/nginx_install.h"
+#include "modules/commands/nginx/blocks/block_kinds.h"
+
+struct hm_block_file {
+    char path[HM_NGINX_FILE_BYTES];
+    uint16_t port;
+    /* HM_BLOCK_NONE, and an empty service: the file is missing, or does not name its owner. */
+    enum hm_block_kind kind;
+    struct hm_name service;
+};
+
+/* All zero: empty. */
+struct hm_block_files {
+    struct hm_block_file *items;
+    size_t count;
+};
+
+/* Fills `out` for the block of `port`. Returns false if that file does not exist. */
+bool hm_block_file_read(const struct hm_nginx_files *nginx, uint16_t port,
+                        struct hm_block_file *out);
+/* Appends all blocks that name their owner to `out`. */
+void hm_block_files_list(const struct hm_nginx_files *nginx, struct hm_block_files *out);
+void hm_block_files_fini(struct hm_block_files *files);
+
+/* Appends the content of the block's file to `text`, and a URL path to `probe_path`. That path gets
+ * status 200 if this block works, 503 if it does not, and 404 from a block with other directives.
+ * Returns false after printing why there can be no block. */
+[[nodiscard]] bool hm_block_file_generate(const struct hm_block_request *request,
+                                          struct hm_buf *text, struct hm_buf *probe_path);

@@ -1,0 +1,43 @@
+#include "modules/commands/nginx/blocks/block_kinds.h"
+
+#include "modules/commands/nginx/blocks/files_block.h"
+
+#include <string.h>
+
+static const struct hm_block_template templates[] = {
+    [HM_BLOCK_FILES] = {.option = "--files",
+                        .value = "DIR",
+                        .tag = HM_FILES_TAG,
+                        .alternative = "Serve the directory with any file server, and announce "
+                                       "its port without --files",
+                        .write_directives = hm_files_block_write,
+                        .report_unready = hm_files_block_report_unready,
+                        .print_warnings = hm_files_block_warn_of_links},
+};
+
+const struct hm_block_template *hm_block_get_template(enum hm_block_kind kind)
+{
+    HM_ASSERT(kind != HM_BLOCK_NONE && kind < HM_COUNT(templates));
+    return &templates[kind];
+}
+
+enum hm_block_kind hm_block_kind_of_option(const char *option)
+{
+    for (size_t kind = HM_BLOCK_NONE + 1; kind < HM_COUNT(templates); kind++) {
+        if (strcmp(templates[kind].option, option) == 0) {
+            return (enum hm_block_kind)kind;
+        }
+    }
+    return HM_BLOCK_NONE;
+}
+
+enum hm_block_kind hm_block_kind_of_tags(const struct hm_label *tags, uint32_t count)
+{
+    for (size_t kind = HM_BLOCK_NONE + 1; kind < HM_COUNT(templates); kind++) {
+        struct hm_bytes prefix = hm_bytes_of_text(templates[kind].tag);
+        if (HM_FIND(tags, count, tag, hm_bytes_has_prefix(hm_name_bytes(&tag->name), prefix))) {
+            return (enum hm_block_kind)kind;
+        }
+    }
+    return HM_BLOCK_NONE;
+}

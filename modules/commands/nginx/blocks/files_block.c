@@ -1,0 +1,182 @@
+#include "modules/commands/nginx/blocks/files_block.h"
+
+#include "core/base/utf8.h"
+#include "core/conf/quoting.h"
+#include "core/programs/hivemind/framework/cli.h"
+
+#include <errno.h>
+#include <fts.h>
+#include <string.h>
+#include <sys/stat.h>
+
+/* Bounds the time that the search for a link adds to the command. */
+static constexpr size_t searched_entries_max = 100'000;
+
+/* ---- directives ---- */
+
+/* A location with its own `add_header` inherits none. Without X-Accel-Buffering, the proxy would
+ * copy a slow client's download to its disk. */
+static void write_headers(const char *indent, struct hm_buf *out)
+{
+    hm_buf_printf(out,
+                  "%sadd_header Cache-Control no-cache always;\n"
+                  "%sadd_header X-Content-Type-Options nosniff always;\n"
+                  "%sadd_header X-Accel-Buffering no;\n",
+                  indent, indent, indent);
+}
+
+/* nginx answers a directory without its final slash with status 301 and an absolute path. A
+ * location with its own `error_page` inherits none. */
+static void write_error_pages(const char *indent, bool falls_back, struct hm_buf *out)
+{
+    hm_buf_printf(out, "%serror_page 301 = @directory;\n%serror_page 404 %s;\n", indent, indent,
+                  falls_back ? "= /index.html" : "/404.html");
+}
+
+static void write_settings(const struct hm_block_request *request, struct hm_buf *out)
+{
+    hm_conf_put_between(out, HM_CONF_NGINX, "    root ", request->directory, ";\n");
+    hm_buf_append_text(
+        out, "    disable_symlinks on from=$document_root;\n"
+             "    open_file_cache off;  # a switched link takes effect at once\n"
+             "    autoindex off;\n"
+             "    expires off;\n"
+             "    recursive_error_pages off;\n"
+             "    log_not_found off;\n"
+             "    sendfile on;\n"
+             "    tcp_nopush on;\n"
+             "    default_type application/octet-stream;\n"
+             "    charset utf-8;\n"
+             "    gzip on;\n"
+             "    gzip_vary on;\n"
+             "    gzip_proxied any;\n"
+             "    gzip_min_length 1024;\n"
+             "    gzip_types text/plain text/css text/xml text/javascript application/javascript\n"
+             "        application/json application/manifest+json application/xml application/wasm\n"
+             "        application/atom+xml application/rss+xml application/xhtml+xml "
+             "image/svg+xml;\n");
+    write_headers("    ", out);
+    write_error_pages("    ", false, out);
+    hm_buf_append_text(out, "    if ($request_method !~ \"^(GET|HEAD)$\") { return 405; }\n"
+                            "    rewrite \"/\\z\" ${uri}index.html;\n");
+}
+
+static void write_locations(bool is_spa, struct hm_buf *out)
+{
+    hm_buf_append_text(out, "    location ~ \"/\\.(?!well-known(/|\\z))\" { return 404; }\n"
+                            "    # Reproducible builds keep the time and the size of a page.\n"
+                            "    location ~* \"\\.(s?html?|xhtml)\\z\" {\n"
+                            "        etag off;\n"
+                            "        if_modified_since off;\n"
+                            "        add_header Last-Modified \"\" always;\n");
+    write_headers("        ", out);
+    if (is_spa) {
+        write_error_pages("        ", true, out);
+    }
+    hm_buf_append_text(out, "    }\n"
+                            "    location ~* \"\\.(mjs|map|wasm|webmanifest)\\z\" {\n"
+                            "        types { text/javascript mjs; application/json map; "
+                            "application/wasm wasm; application/manifest+json webmanifest; }\n"
+                            "    }\n");
+    if (is_spa) {
+        hm_buf_append_text(
+            out, "    # A missing script, style, font, image or data file is no page.\n"
+                 "    location ~* \"\\.(c?js|css|woff2?|[ot]tf|eot|ico|a?png|jpe?g|gif|svg|webp|"
+                 "avif|bmp|json|xml|txt|csv|ya?ml|pdf|zip|gz|mp[34]|webm|ogg|wav)\\z\" { }\n"
+                 "    location / {\n");
+        write_error_pages("        ", true, out);
+        hm_buf_append_text(out, "    }\n");
+    }
+    hm_buf_append_text(
+        out, "    # A relative redirect keeps the prefix that a route has removed.\n"
+             "    location @directory {\n"
+             "        if ($request_uri ~ \"^[^?]*/([^/?]*)\") { return 302 ./$1/$is_args$args; }\n"
+             "        return 404;\n"
+             "    }\n");
+}
+
+static bool has_index(const char *directory)
+{
+    HM_LOCAL(hm_buf, path);
+    struct stat about;
+    hm_buf_printf(&path, "%s/index.html", directory);
+    return lstat(hm_buf_text(&path), &about) == 0 && S_ISREG(about.st_mode);
+}
+
+static bool check_directory(const struct hm_block_request *request)
+{
+    struct stat about;
+    int error = stat(request->directory, &about) == 0 ? 0 : errno;
+    if (error || !S_ISDIR(about.st_mode)) {
+        hm_print_error("cannot serve %s: %s. Give --files a directory that exists on this machine",
+                       request->directory, strerror(error ? error : ENOTDIR));
+        return false;
+    }
+    if (request->is_spa && !has_index(request->directory)) {
+        hm_print_error("cannot serve %s with --spa: index.html is missing, or is not a regular "
+                       "file. Name the directory of the built application",
+                       request->directory);
+        return false;
+    }
+    return true;
+}
+
+bool hm_files_block_write(const struct hm_block_request *request, struct hm_buf *server,
+                          struct hm_buf *readiness)
+{
+    if (!check_directory(request)) {
+        return false;
+    }
+    /* With `disable_symlinks`, these tests open the file, and so also test its permissions. The
+     * response is not index.html, which must have no second name. */
+    hm_buf_printf(readiness, "if (%s) { return 503; } empty_gif;",
+                  has_index(request->directory) ? "!-f $document_root/index.html"
+                                                : "!-d $document_root/.");
+    write_settings(request, server);
+    hm_buf_printf(server, "    location = " HM_BLOCK_READY_PATH " { %s }\n",
+                  hm_buf_text(readiness));
+    write_locations(request->is_spa, server);
+    return true;
+}
+
+/* ---- reports ---- */
+
+void hm_files_block_report_unready(const struct hm_block_request *request, const char *user)
+{
+    hm_print_error("cannot serve %s: nginx cannot read %s. Give the user %s access to the files "
+                   "and to every parent directory, and check that no sandbox or AppArmor profile "
+                   "of nginx hides them",
+                   request->directory,
+                   has_index(request->directory) ? "its index.html" : "the directory", user);
+}
+
+static bool is_hidden(const FTSENT *entry)
+{
+    return entry->fts_level > FTS_ROOTLEVEL && entry->fts_name[0] == '.' &&
+           strcmp(entry->fts_name, ".well-known") != 0;
+}
+
+void hm_files_block_warn_of_links(const struct hm_block_request *request)
+{
+    HM_LOCAL(hm_buf, link);
+    char *const roots[] = {(char *)request->directory, nullptr};
+    FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, nullptr);
+    if (!tree) {
+        return;
+    }
+    FTSENT *entry;
+    for (size_t i = 0; i < searched_entries_max && !link.size && (entry = fts_read(tree)); i++) {
+        if (is_hidden(entry)) {
+            (void)fts_set(tree, entry, FTS_SKIP);
+        } else if (entry->fts_info == FTS_SL || entry->fts_info == FTS_SLNONE) {
+            hm_buf_append_text(&link, entry->fts_path);
+        }
+    }
+    (void)fts_close(tree);
+    if (link.size) {
+        hm_utf8_make_plain(link.data, link.size);
+        hm_print_error("warning: %s is a symbolic link. nginx follows no link below %s; to serve "
+                       "the target, replace the link with a copy",
+                       hm_buf_text(&link), request->directory);
+    }
+}

@@ -1,0 +1,11 @@
+/* The guarded block of `announce --files`. block_kinds.h describes the functions. */
+#pragma once
+
+#include "core/base/bytes.h"
+#include "core/programs/hivemind/commands/services/block_hooks.h"
+
+[[nodiscard]] bool hm_files_block_write(const struct hm_block_request *request,
+                                        struct hm_buf *server, struct hm_buf *readiness);
+void hm_files_block_report_unready(const struct hm_block_request *request, const char *user);
+/* Names the first symbolic link below the directory, because nginx does not follow such links. */
+void hm_files_block_warn_of_links(const struct hm_block_request *request);
