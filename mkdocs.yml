@@ -131,6 +131,7 @@ nav:
   - Internals:
       - Code tour: internals/code-tour.md
       - How declared sites work: internals/declared-sites.md
+      - Site keys: internals/site-keys.md
       - How the module lives inside nginx: internals/nginx-processes.md
       - Where the log deviates from Raft: internals/raft.md
       - Wire format: internals/wire-format.md

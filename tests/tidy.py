@@ -112,7 +112,7 @@ LAYERS = {
                                                     "core/private_api/boot_calls.h"],
     "modules/extensions/containers": FOUNDATION + [ABI, "core/io", CLI, "modules/roles/host"],
     **{"modules/commands/" + name: ADMIN for name in ("lib", "doctor", "dns_admin", "nginx")},
-    "modules/commands/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "core/service/site_declaration.h",
+    "modules/commands/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "core/service/site_messages.h",
                                               "ngx_hivemind/protocol/local_config.h", "ngx_hivemind/protocol/requests.h",
                                               "core/private_api/restore_calls.h", "core/service/restore_scopes.h",
                                               "modules/commands/nginx/certificate_problems.h"],

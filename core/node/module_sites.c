@@ -2,6 +2,7 @@
 
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/private_api/restore_calls.h"
+#include "core/service/site_messages.h"
 #include "core/state/sites/kept_rules.h"
 
 #include <hivemind/control.h>
@@ -14,7 +15,8 @@ const struct hm_state *hm_module_state_machine(const struct hm_module_ctx *ctx)
 uint64_t hm_module_submit_sites(struct hm_module_ctx *ctx, const struct hm_request_sites *request,
                                 hm_ms deadline)
 {
-    const struct hm_message message = {.kind = HM_MSG_request_sites, .request_sites = *request};
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_message message = hm_request_sites_to_message(request, &arena);
     return hm_outgoing_submit(ctx->node, &message, HM_CALL_WRITE,
                               (uint64_t)(ctx - ctx->node->modules), deadline);
 }

@@ -19,6 +19,8 @@ service_sources = files(
   'site_access.c',
   'site_advice.c',
   'site_declaration.c',
+  'site_keys.c',
+  'site_messages.c',
   'site_options.c',
   'site_selection.c',
   'site_settings.c',

@@ -11,6 +11,7 @@
 #define PREFIX_BYTES_MAX       255u
 #define SITE_ROUTES_BYTES_MAX  8192u
 #define SITE_HEADERS_BYTES_MAX 4096u
+#define NEW_KEYS_BYTES_MAX     7000u
 /* The keywords and separators of one route in those rules. */
 #define ROUTE_OVERHEAD_BYTES 48u
 
@@ -188,9 +189,10 @@ static void note_error(struct hm_site_error *error, enum hm_site_field field, ui
     }
 }
 
-static struct hm_option_error find_options_error(const struct hm_site_options *options)
+static struct hm_option_error find_options_error(const struct hm_site_declaration *site,
+                                                 const struct hm_site_options *options)
 {
-    struct hm_option_error error = hm_site_options_find_error(options);
+    struct hm_option_error error = hm_site_options_find_error(site, options);
     if (!error.message && options->login.service.size) {
         error.message = find_service_error(&options->login.service);
         error.option = HM_SITE_OPTION_LOGIN;
@@ -201,15 +203,20 @@ static struct hm_option_error find_options_error(const struct hm_site_options *o
         error = (struct hm_option_error){"the headers are limited to 4,096 bytes",
                                          HM_SITE_OPTION_HEADERS, options->headers_count - 1};
     }
+    if (!error.message && hm_site_options_measure_new_keys(options) > NEW_KEYS_BYTES_MAX) {
+        error = (struct hm_option_error){"the lists of a site are limited to 7,000 bytes",
+                                         hm_site_find_newest_key(site) - hm_site_keys};
+    }
     return error;
 }
 
-static void check_options(struct hm_site_error *error, enum hm_site_field field, uint32_t item,
+static void check_options(struct hm_site_error *error, const struct hm_site_declaration *site,
+                          enum hm_site_field field, uint32_t item,
                           const struct hm_site_options *options)
 {
-    const struct hm_option_error found = find_options_error(options);
+    const struct hm_option_error found = find_options_error(site, options);
     if (found.message && !error->message) {
-        *error = (struct hm_site_error){field, item, found.message, found.option, found.header};
+        *error = (struct hm_site_error){field, item, found.message, found.option, found.item};
     }
 }
 
@@ -220,7 +227,7 @@ bool hm_site_declaration_is_valid(const struct hm_site_declaration *site,
     note_error(error, HM_SITE_FIELD_NAME, 0, find_name_error(site->name));
     note_error(error, HM_SITE_FIELD_SERVICE, 0, find_service_error(&site->service));
     note_error(error, HM_SITE_FIELD_ALLOW, 0, find_allow_error(site->allow));
-    check_options(error, HM_SITE_FIELD_OPTIONS, 0, &site->options);
+    check_options(error, site, HM_SITE_FIELD_OPTIONS, 0, &site->options);
     for (uint32_t i = 0; i < site->redirects_count && !error->message; i++) {
         note_error(error, HM_SITE_FIELD_REDIRECTS, i, find_redirect_error(site, i));
     }
@@ -230,7 +237,7 @@ bool hm_site_declaration_is_valid(const struct hm_site_declaration *site,
         note_error(error, HM_SITE_FIELD_ROUTE_SERVICE, i, find_target_error(site, route));
         note_error(error, HM_SITE_FIELD_ROUTE_ALLOW, i, find_route_allow_error(route));
         note_error(error, HM_SITE_FIELD_ROUTE_REDIRECT, i, hm_site_redirect_find_error(route));
-        check_options(error, HM_SITE_FIELD_ROUTE_OPTIONS, i, &route->options);
+        check_options(error, site, HM_SITE_FIELD_ROUTE_OPTIONS, i, &route->options);
         note_error(error, HM_SITE_FIELD_ROUTES, i, find_size_error(site, i));
     }
     return error->message == NULL;
@@ -254,35 +261,20 @@ void hm_site_declaration_sort(struct hm_site_declaration *site)
     HM_SORT(site->routes, site->routes_count, compare_routes);
 }
 
-static bool are_options_equal(const struct hm_site_options *a, const struct hm_site_options *b)
-{
-    if (a->states_login != b->states_login || !hm_site_login_equal(&a->login, &b->login) ||
-        !hm_bytes_equal(a->login.sign_in, b->login.sign_in)) {
-        return false;
-    }
-    if (a->states_body_size != b->states_body_size || a->body_bytes_max != b->body_bytes_max ||
-        a->timeout_ms != b->timeout_ms || a->headers_count != b->headers_count) {
-        return false;
-    }
-    return !HM_FIND(a->headers, a->headers_count, header,
-                    !hm_bytes_equal(header->name, b->headers[header - a->headers].name) ||
-                        !hm_bytes_equal(header->value, b->headers[header - a->headers].value));
-}
-
 static bool are_routes_equal(const struct hm_declared_route *a, const struct hm_declared_route *b)
 {
     bool has_same_target = hm_name_equal(&a->service, &b->service) && a->strip == b->strip &&
                            hm_bytes_equal(a->redirect, b->redirect);
     bool has_same_allow = a->omits_allow == b->omits_allow && hm_bytes_equal(a->allow, b->allow);
     return hm_bytes_equal(a->prefix, b->prefix) && has_same_target && has_same_allow &&
-           are_options_equal(&a->options, &b->options);
+           hm_site_options_equal(&a->options, &b->options);
 }
 
 bool hm_site_declaration_equal(const struct hm_site_declaration *a,
                                const struct hm_site_declaration *b)
 {
     if (!hm_bytes_equal(a->name, b->name) || !hm_name_equal(&a->service, &b->service) ||
-        !hm_bytes_equal(a->allow, b->allow) || !are_options_equal(&a->options, &b->options)) {
+        !hm_bytes_equal(a->allow, b->allow) || !hm_site_options_equal(&a->options, &b->options)) {
         return false;
     }
     return a->redirects_count == b->redirects_count && a->routes_count == b->routes_count &&
@@ -342,85 +334,13 @@ const char *hm_site_source_name(unsigned source)
     return names[source];
 }
 
-/* ---- records ---- */
-
-/* Releases 2.0 and 2.1 store every site without options as declared_name_1_3, so their journals,
- * snapshots and backups need that message. A replay must also write the same record again. */
-static bool fits_release_1_3(const struct hm_site_declaration *site)
-{
-    return !hm_site_has_options(site) &&
-           !HM_FIND(site->routes, site->routes_count, route, route->omits_allow);
-}
-
-void hm_declared_name_encode(const struct hm_declared_name *name, struct hm_buf *out)
+bool hm_declared_name_is_valid(const struct hm_declared_name *name)
 {
     const struct hm_site_declaration *site = &name->site;
-    if (!fits_release_1_3(site)) {
-        hm_message_encode(out, &HM_MSG(declared_name, .site = *site, .target = name->target));
-        return;
-    }
-    struct hm_declared_route_1_3 routes[HM_SITE_ROUTES_MAX];
-    HM_ASSERT(site->routes_count <= HM_COUNT(routes));
-    for (uint32_t i = 0; i < site->routes_count; i++) {
-        const struct hm_declared_route *route = &site->routes[i];
-        routes[i] = (struct hm_declared_route_1_3){route->prefix, route->service, route->strip,
-                                                   route->allow};
-    }
-    const struct hm_site_declaration_1_3 old = {.name = site->name,
-                                                .service = site->service,
-                                                .allow = site->allow,
-                                                .redirects = site->redirects,
-                                                .redirects_count = site->redirects_count,
-                                                .routes = routes,
-                                                .routes_count = site->routes_count};
-    hm_message_encode(out, &HM_MSG(declared_name_1_3, .site = old, .target = name->target));
-}
-
-/* Drops the list `exclusive`, which a site that release 1.3 stored can have. */
-static struct hm_declared_name convert_from_1_3(const struct hm_declared_name_1_3 *old,
-                                                struct hm_arena *arena)
-{
-    struct hm_site_declaration site = {.name = old->site.name,
-                                       .service = old->site.service,
-                                       .allow = old->site.allow,
-                                       .redirects = old->site.redirects,
-                                       .redirects_count = old->site.redirects_count};
-    if (old->site.routes_count) {
-        site.routes = hm_arena_alloc(arena, old->site.routes_count, sizeof *site.routes);
-    }
-    HM_EACH(old->site.routes, old->site.routes_count, route) {
-        site.routes[site.routes_count++] = (struct hm_declared_route){.prefix = route->prefix,
-                                                                      .service = route->service,
-                                                                      .strip = route->strip,
-                                                                      .allow = route->allow};
-    }
-    return (struct hm_declared_name){site, old->target};
-}
-
-static bool is_valid_redirect(const struct hm_declared_name *name)
-{
-    const struct hm_site_declaration *site = &name->site;
-    bool has_lists = site->redirects_count || site->routes_count;
-    return !has_lists && hm_name_is_domain(name->target) && is_lowercase(name->target);
-}
-
-bool hm_declared_name_decode(struct hm_bytes value, struct hm_arena *arena,
-                             struct hm_declared_name *out)
-{
-    struct hm_message message;
-    struct hm_declared_name name;
-    if (hm_message_decode_only(value, HM_MSG_declared_name_1_3, arena, &message) == HM_OK) {
-        name = convert_from_1_3(&message.declared_name_1_3, arena);
-    } else if (hm_message_decode_only(value, HM_MSG_declared_name, arena, &message) == HM_OK) {
-        name = message.declared_name;
-    } else {
+    if (!hm_site_declaration_is_valid(site, &(struct hm_site_error){})) {
         return false;
     }
-    struct hm_site_error error;
-    if (!hm_site_declaration_is_valid(&name.site, &error) ||
-        (name.target.size && !is_valid_redirect(&name))) {
-        return false;
-    }
-    *out = name;
-    return true;
+    const bool has_lists = site->redirects_count || site->routes_count;
+    return name->target.size == 0 ||
+           (!has_lists && hm_name_is_domain(name->target) && is_lowercase(name->target));
 }

@@ -1,6 +1,5 @@
-/* The declaration of a site (struct hm_site_declaration in core/wire/messages.def): its validation
- * and its stored form. The state machine applies these rules, so a change of the rules requires a
- * new feature level.
+/* The declaration of a site (struct hm_site_declaration in site_structs.h) and its validation. The
+ * state machine applies these rules, so a change of the rules requires a new feature level.
  *
  * A route with an empty service selects no backend. With an allowlist, such a route adds a
  * restriction. With `any`, it is an exemption from the shorter routes that have no service. */
@@ -32,7 +31,7 @@ struct hm_site_error {
     const char *message; /* static; names neither the site nor the value */
     /* For the fields of options; see struct hm_option_error. */
     enum hm_site_option option;
-    uint32_t header;
+    uint32_t option_item;
 };
 
 /* Returns true if the declaration is valid. Otherwise sets `error` to the first error. All names
@@ -88,9 +87,5 @@ bool hm_site_next_wildcard(struct hm_bytes name, size_t *cursor, struct hm_buf *
 /* Returns the name in JSON of a valid enum hm_site_source. */
 const char *hm_site_source_name(unsigned source);
 
-/* Appends the value of the record for a name. The declaration must be valid. */
-void hm_declared_name_encode(const struct hm_declared_name *name, struct hm_buf *out);
-/* Decodes and validates the untrusted value of a record. The lists are allocated in `arena`, and
- * the texts point into `value`. Returns false, with `out` unchanged, if the value is invalid. */
-HM_MUST_USE bool hm_declared_name_decode(struct hm_bytes value, struct hm_arena *arena,
-                                         struct hm_declared_name *out);
+/* Returns true if the name is a valid declaration, or a valid redirect to a site. */
+[[nodiscard]] bool hm_declared_name_is_valid(const struct hm_declared_name *name);

@@ -1,171 +1,70 @@
 #include "core/service/site_options.h"
 
-#include "core/conf/value.h"
+#include "core/conf/networks.h"
 #include "core/service/site_settings.h"
 
-#include <ctype.h>
 #include <string.h>
-#include <strings.h>
 
-#define TARGET_BYTES_MAX      512u
-#define HEADER_NAME_BYTES_MAX 64u
 /* The keywords, separators and numbers in the rules of nginx. */
 #define LOGIN_OVERHEAD_BYTES  9u
 #define HEADER_OVERHEAD_BYTES 9u
 #define NUMBER_LINE_BYTES     32u
+#define KEY_OVERHEAD_BYTES    16u
 
-static bool contains_any(struct hm_bytes text, const char *characters)
+/* ---- all keys ---- */
+
+/* Returns true if the options state any form of the key. */
+static bool states_option(const struct hm_site_options *options, enum hm_site_option option)
 {
-    return HM_FIND(text.data, text.size, byte, strchr(characters, *byte)) != NULL;
-}
-
-static bool equals_ignoring_case(struct hm_bytes a, struct hm_bytes b)
-{
-    return a.size == b.size && strncasecmp((const char *)a.data, (const char *)b.data, a.size) == 0;
-}
-
-/* ---- paths and URLs ---- */
-
-static bool is_uri_text(struct hm_bytes text)
-{
-    return text.size <= TARGET_BYTES_MAX && !contains_any(text, "\"#<>\\") &&
-           !HM_FIND(text.data, text.size, byte, *byte <= ' ' || *byte > '~');
-}
-
-/* A browser reads a second leading slash as the start of a host name. */
-static bool is_path(struct hm_bytes text)
-{
-    return hm_bytes_has_prefix(text, hm_bytes_of_text("/")) &&
-           !hm_bytes_has_prefix(text, hm_bytes_of_text("//")) && is_uri_text(text);
-}
-
-static bool is_url(struct hm_bytes text)
-{
-    static const char *const schemes[] = {"http://", "https://"};
-    HM_EACH(schemes, HM_COUNT(schemes), scheme) {
-        size_t size = strlen(*scheme);
-        if (text.size > size && hm_bytes_has_prefix(text, hm_bytes_of_text(*scheme))) {
-            return (isalnum(text.data[size]) || text.data[size] == '[') && is_uri_text(text);
+    for (size_t i = option; i < HM_COUNT(hm_site_keys) && hm_site_keys[i].base == option; i++) {
+        if (hm_site_key_is_stated(&hm_site_keys[i], options)) {
+            return true;
         }
     }
     return false;
 }
 
-const char *hm_site_redirect_find_error(const struct hm_declared_route *route)
+bool hm_site_options_add(struct hm_site_options *options, const struct hm_site_key *key,
+                         struct hm_bytes text, struct hm_arena *arena)
 {
-    struct hm_bytes target = route->redirect;
-    if (target.size == 0) {
-        return NULL;
+    if (text.size == 0 || text.size > HM_WIRE_TEXT_BYTES_MAX || states_option(options, key->base) ||
+        HM_FIND(text.data, text.size, byte, *byte < ' ' && *byte != '\t')) {
+        return false;
     }
-    if (route->service.size) {
-        return "a route cannot have both `service` and `redirect`";
-    }
-    if ((!is_path(target) && !is_url(target)) || contains_any(target, "?")) {
-        return "expected a path such as /new, or a URL such as https://docs.example/shop, with at "
-               "most 512 ASCII characters, and without spaces, a query or a fragment";
-    }
-    if (route->prefix.size && hm_path_has_prefix(target, route->prefix)) {
-        return "the target is below the prefix of the route, so clients would be redirected "
-               "forever";
-    }
-    return NULL;
+    return !hm_site_key_parse(key, text, arena, options).message &&
+           hm_site_key_is_stated(key, options);
 }
 
-/* ---- validation ---- */
-
-static const char *find_login_error(const struct hm_site_options *options)
+struct hm_option_error hm_site_options_find_error(const struct hm_site_declaration *site,
+                                                  const struct hm_site_options *options)
 {
-    const struct hm_site_login *login = &options->login;
-    if (!options->states_login || login->service.size == 0) {
-        bool is_empty = !login->service.size && !login->path.size && !login->sign_in.size;
-        return is_empty ? NULL : "expected `none`, or a `service` and a `path`";
-    }
-    if (!is_path(login->path)) {
-        return "`path` must be a path such as /oauth2/auth, with at most 512 ASCII characters, and "
-               "without spaces or a fragment";
-    }
-    const uint8_t *first = HM_FIND(login->path.data, login->path.size, byte, strchr("%?", *byte));
-    if (first && *first == '%') {
-        return "only the query of `path` can be percent-encoded";
-    }
-    if (login->sign_in.size && !is_path(login->sign_in) && !is_url(login->sign_in)) {
-        return "`sign_in` must be a path such as /oauth2/start, or an HTTP or HTTPS URL, with at "
-               "most 512 ASCII characters, and without spaces or a fragment";
-    }
-    return NULL;
-}
-
-static bool is_reserved_header(struct hm_bytes name)
-{
-    static const char *const names[] = {"Connection",
-                                        "Content-Encoding",
-                                        "Content-Length",
-                                        "Content-Range",
-                                        "Content-Type",
-                                        "Date",
-                                        "Keep-Alive",
-                                        "Location",
-                                        "Proxy-Authenticate",
-                                        "Proxy-Connection",
-                                        "Server",
-                                        "Set-Cookie",
-                                        "TE",
-                                        "Trailer",
-                                        "Transfer-Encoding",
-                                        "Upgrade"};
-    return HM_FIND(names, HM_COUNT(names), one, equals_ignoring_case(name, hm_bytes_of_text(*one)));
-}
-
-static const char *find_header_error(const struct hm_site_options *options, uint32_t item)
-{
-    struct hm_bytes name = options->headers[item].name, value = options->headers[item].value;
-    if (item == HM_SITE_HEADERS_MAX) {
-        return "a site or a route can have at most 16 headers";
-    }
-    if (name.size == 0 || name.size > HEADER_NAME_BYTES_MAX ||
-        HM_FIND(name.data, name.size, byte,
-                *byte > '~' || !(isalnum(*byte) || *byte == '-' || *byte == '_'))) {
-        return "the name of a header has 1 to 64 letters, digits, hyphens and underscores";
-    }
-    if (is_reserved_header(name)) {
-        return "only nginx and the backend can set this header: remove the entry";
-    }
-    if (HM_FIND(options->headers, item, earlier, equals_ignoring_case(earlier->name, name))) {
-        return "the header is listed twice";
-    }
-    if (HM_FIND(value.data, value.size, byte, *byte < ' ' || *byte > '~')) {
-        return "the value of a header must be printable ASCII text in one line";
-    }
-    if (value.size && (value.data[0] == ' ' || value.data[value.size - 1] == ' ')) {
-        return "the value of a header cannot begin or end with a space";
-    }
-    return NULL;
-}
-
-struct hm_option_error hm_site_options_find_error(const struct hm_site_options *options)
-{
-    const char *message = find_login_error(options);
-    if (message) {
-        return (struct hm_option_error){message, HM_SITE_OPTION_LOGIN};
-    }
-    for (uint32_t i = 0; i < options->headers_count; i++) {
-        message = find_header_error(options, i);
-        if (message) {
-            return (struct hm_option_error){message, HM_SITE_OPTION_HEADERS, i};
+    HM_EACH(hm_site_keys, HM_COUNT(hm_site_keys), key) {
+        struct hm_key_error error = key->check(site, options);
+        if (hm_site_keys[key->base].is_site_only && options != &site->options &&
+            hm_site_key_is_stated(key, options)) {
+            error = (struct hm_key_error){"only a site can have this key, not a route"};
+        }
+        if (error.message) {
+            return (struct hm_option_error){error.message, key - hm_site_keys, error.item};
         }
     }
-    if (options->body_bytes_max > (options->states_body_size ? (uint64_t)INT64_MAX : 0)) {
-        return (struct hm_option_error){"the size is too large", HM_SITE_OPTION_BODY_SIZE};
-    }
-    uint32_t timeout_ms = options->timeout_ms;
-    if (timeout_ms &&
-        (timeout_ms < HM_SITE_TIMEOUT_MS_MIN || timeout_ms > HM_SITE_TIMEOUT_MS_MAX)) {
-        return (struct hm_option_error){"expected a duration from 2s to 1d",
-                                        HM_SITE_OPTION_TIMEOUT};
-    }
-    return (struct hm_option_error){0};
+    return (struct hm_option_error){};
 }
 
+size_t hm_site_options_measure_new_keys(const struct hm_site_options *options)
+{
+    size_t bytes = 0;
+    HM_EACH(hm_site_keys, HM_COUNT(hm_site_keys), key) {
+        if (hm_site_key_is_new(key) && hm_site_key_is_stated(key, options)) {
+            HM_LOCAL(hm_buf, text);
+            hm_site_key_print(key, options, &text);
+            bytes += KEY_OVERHEAD_BYTES + strlen(key->name) + text.size;
+        }
+    }
+    return bytes;
+}
+
+/* The keys of release 2.0 have their own lines in the rules, and a replay needs their old sizes. */
 size_t hm_site_options_measure(const struct hm_site_options *options)
 {
     const struct hm_site_login *login = &options->login;
@@ -181,7 +80,30 @@ size_t hm_site_options_measure(const struct hm_site_options *options)
     if (options->timeout_ms) {
         bytes += NUMBER_LINE_BYTES;
     }
-    return bytes;
+    return bytes + hm_site_options_measure_new_keys(options);
+}
+
+bool hm_site_options_are_empty(const struct hm_site_options *options)
+{
+    return !HM_FIND(hm_site_keys, HM_COUNT(hm_site_keys), key, hm_site_key_is_stated(key, options));
+}
+
+static bool has_same_value(const struct hm_site_key *key, const struct hm_site_options *a,
+                           const struct hm_site_options *b)
+{
+    if (!hm_site_key_is_stated(key, a) || !hm_site_key_is_stated(key, b)) {
+        return hm_site_key_is_stated(key, a) == hm_site_key_is_stated(key, b);
+    }
+    HM_LOCAL(hm_buf, first);
+    HM_LOCAL(hm_buf, second);
+    hm_site_key_print(key, a, &first);
+    hm_site_key_print(key, b, &second);
+    return hm_bytes_equal(hm_buf_view(&first), hm_buf_view(&second));
+}
+
+bool hm_site_options_equal(const struct hm_site_options *a, const struct hm_site_options *b)
+{
+    return !HM_FIND(hm_site_keys, HM_COUNT(hm_site_keys), key, !has_same_value(key, a, b));
 }
 
 bool hm_site_has_options(const struct hm_site_declaration *site)
@@ -189,6 +111,22 @@ bool hm_site_has_options(const struct hm_site_declaration *site)
     return !hm_site_options_are_empty(&site->options) ||
            HM_FIND(site->routes, site->routes_count, route,
                    route->redirect.size || !hm_site_options_are_empty(&route->options));
+}
+
+const struct hm_site_key *hm_site_find_newest_key(const struct hm_site_declaration *site)
+{
+    const struct hm_site_key *newest = nullptr;
+    HM_EACH(hm_site_keys, HM_COUNT(hm_site_keys), key) {
+        if (!hm_site_key_is_new(key) || (newest && key->level <= newest->level)) {
+            continue;
+        }
+        if (hm_site_key_is_stated(key, &site->options) ||
+            HM_FIND(site->routes, site->routes_count, route,
+                    hm_site_key_is_stated(key, &route->options))) {
+            newest = key;
+        }
+    }
+    return newest;
 }
 
 /* ---- logins ---- */
@@ -226,18 +164,10 @@ bool hm_site_has_login_service(const struct hm_site_declaration *site,
 
 /* ---- the values for a path ---- */
 
-static bool states_option(const struct hm_site_options *options, enum hm_site_option option)
-{
-    HM_ASSERT(option != HM_SITE_OPTION_HEADERS);
-    if (option == HM_SITE_OPTION_LOGIN) {
-        return options->states_login;
-    }
-    return option == HM_SITE_OPTION_TIMEOUT ? options->timeout_ms > 0 : options->states_body_size;
-}
-
 const struct hm_site_options *hm_site_find_options(const struct hm_site_declaration *site,
                                                    struct hm_bytes path, enum hm_site_option option)
 {
+    HM_ASSERT(option != HM_SITE_OPTION_HEADERS);
     const struct hm_site_options *options = &site->options;
     size_t longest = 0;
     HM_EACH(site->routes, site->routes_count, route) {
@@ -284,36 +214,64 @@ const struct hm_declared_route *hm_site_find_redirect(const struct hm_site_decla
 
 /* ---- text ---- */
 
-void hm_site_login_describe(const struct hm_site_login *login, struct hm_buf *out)
+static void describe_value(const struct hm_site_key *key, const struct hm_site_options *options,
+                           const char *separator, struct hm_buf *out)
 {
-    if (login->service.size) {
-        hm_buf_printf(out, "login %s %.*s", login->service.text, HM_TEXT(login->path));
+    HM_LOCAL(hm_buf, text);
+    hm_site_key_print(key, options, &text);
+    const struct hm_conf_key *schema = hm_site_key_schema(key);
+    struct hm_bytes rest = hm_buf_view(&text);
+    if (schema->shape == HM_CONF_ONE && !schema->child) {
+        hm_buf_printf(out, "%s%s ", separator, key->name);
+        hm_site_text_spell(schema, rest, out);
+    } else if (schema->shape == HM_CONF_LIST) {
+        while (rest.size) {
+            const struct hm_bytes item = hm_networks_take_item(&rest);
+            hm_buf_printf(out, "%s%s %.*s", separator, key->name, HM_TEXT(item));
+        }
     } else {
-        hm_buf_append_text(out, "login none");
+        for (struct hm_bytes name, value; hm_site_text_next_entry(&rest, &name, &value);) {
+            hm_buf_printf(out, "%s%s %.*s: %.*s", separator, key->name, HM_TEXT(name),
+                          HM_TEXT(value));
+        }
     }
 }
 
 void hm_site_options_describe(const struct hm_site_options *options, const char *separator,
                               struct hm_buf *out)
 {
-    if (options->states_login) {
-        hm_buf_append_text(out, separator);
-        hm_site_login_describe(&options->login, out);
+    HM_EACH(hm_site_keys, HM_COUNT(hm_site_keys), key) {
+        if (hm_site_key_is_stated(key, options) && key->describe) {
+            key->describe(options, separator, out);
+        } else if (hm_site_key_is_stated(key, options)) {
+            describe_value(key, options, separator, out);
+        }
     }
-    if (options->login.sign_in.size) {
-        hm_buf_printf(out, " (sign in at %.*s)", HM_TEXT(options->login.sign_in));
+}
+
+static void count_items(const struct hm_site_key *key, const struct hm_site_options *options,
+                        const char *separator, struct hm_buf *out)
+{
+    HM_LOCAL(hm_buf, text);
+    hm_site_key_print(key, options, &text);
+    const uint8_t delimiter = hm_site_key_schema(key)->shape == HM_CONF_LIST ? ',' : '\t';
+    const size_t count = 1 + HM_SUM(text.data, text.size, byte, (size_t)(*byte == delimiter));
+    hm_buf_printf(out, "%s%zu %s%s", separator, count, key->noun, count == 1 ? "" : "s");
+}
+
+void hm_site_options_summarize(const struct hm_site_options *options, const char *separator,
+                               struct hm_buf *out)
+{
+    HM_LOCAL(hm_buf, counts);
+    HM_EACH(hm_site_keys, HM_COUNT(hm_site_keys), key) {
+        if (key->base == HM_SITE_OPTION_LOGIN || !hm_site_key_is_stated(key, options)) {
+            continue;
+        }
+        if (key->noun) {
+            count_items(key, options, separator, &counts);
+        } else {
+            describe_value(key, options, separator, out);
+        }
     }
-    HM_EACH(options->headers, options->headers_count, header) {
-        hm_buf_printf(out, "%sheader %.*s", separator, HM_TEXT(header->name));
-        hm_buf_append_text(out, header->value.size ? ": " : " (removed)");
-        hm_buf_append(out, header->value.data, header->value.size);
-    }
-    if (options->states_body_size) {
-        hm_buf_printf(out, "%smax_body_size ", separator);
-        hm_conf_number_print(HM_CONF_SIZE, (int64_t)options->body_bytes_max, out);
-    }
-    if (options->timeout_ms) {
-        hm_buf_printf(out, "%stimeout ", separator);
-        hm_conf_number_print(HM_CONF_DURATION, options->timeout_ms, out);
-    }
+    hm_buf_append(out, counts.data, counts.size);
 }

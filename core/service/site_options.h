@@ -1,43 +1,49 @@
-/* The keys `login`, `response_headers`, `max_body_size`, `timeout` and `redirect` of a declaration
- * (struct hm_site_options in core/wire/messages.def): their validation, their text, and their
+/* The keys that a site or a route states (site_keys.def): their validation, their text, and their
  * values for a path. site_access.h finds the login of a path. No I/O. */
 #pragma once
 
+#include "core/service/site_keys.h"
 #include "core/service/tags.h"
 
-enum { HM_SITE_TIMEOUT_MS_MIN = 2000, HM_SITE_TIMEOUT_MS_MAX = 86400000 };
+/* ---- all keys ---- */
 
-/* ---- validation ---- */
+/* Returns true if the messages and the rules of release 2.0 have no place for the key. */
+static inline bool hm_site_key_is_new(const struct hm_site_key *key)
+{
+    return key->level > HM_FEATURE_2_0;
+}
 
-enum hm_site_option {
-    HM_SITE_OPTION_LOGIN,
-    HM_SITE_OPTION_HEADERS,
-    HM_SITE_OPTION_BODY_SIZE,
-    HM_SITE_OPTION_TIMEOUT,
-};
+/* Parses the untrusted text of a key, as hm_site_key_parse does. Returns false, and leaves
+ * `options` unusable, if the text is malformed or if they state a form of the key already. */
+[[nodiscard]] bool hm_site_options_add(struct hm_site_options *options,
+                                       const struct hm_site_key *key, struct hm_bytes text,
+                                       struct hm_arena *arena);
 
 struct hm_option_error {
     const char *message; /* static; NULL: there is no error */
     enum hm_site_option option;
-    uint32_t header; /* for HM_SITE_OPTION_HEADERS: the position in the list */
+    uint32_t item; /* the position in the key's list or table */
 };
 
-/* Returns the first error. The name of the login service is not checked. The list of headers may
- * exceed the limit of the message. */
-struct hm_option_error hm_site_options_find_error(const struct hm_site_options *options);
-/* Returns a static message if the field `redirect` of the route is invalid, and otherwise NULL. */
-const char *hm_site_redirect_find_error(const struct hm_declared_route *route);
+/* Returns the first error in `options`, which are those in `site` or in one of its routes. The name
+ * of the login service is not checked. */
+struct hm_option_error hm_site_options_find_error(const struct hm_site_declaration *site,
+                                                  const struct hm_site_options *options);
 /* Returns an upper bound of the bytes that valid options need in the rules of nginx. */
 size_t hm_site_options_measure(const struct hm_site_options *options);
+/* Returns the part of that size for the keys with hm_site_key_is_new. */
+[[nodiscard]] size_t hm_site_options_measure_new_keys(const struct hm_site_options *options);
+[[nodiscard]] bool hm_site_options_are_empty(const struct hm_site_options *options);
+/* Returns true if two valid options state the same keys with the same values. */
+[[nodiscard]] bool hm_site_options_equal(const struct hm_site_options *a,
+                                         const struct hm_site_options *b);
 
-static inline bool hm_site_options_are_empty(const struct hm_site_options *options)
-{
-    return !options->states_login && options->headers_count == 0 && !options->states_body_size &&
-           options->timeout_ms == 0;
-}
-
-/* Returns true if the site or one of its routes has one of the five keys. */
+/* Returns true if the site or one of its routes has a key of the table, or `redirect`. */
 bool hm_site_has_options(const struct hm_site_declaration *site);
+/* Returns the key with the highest feature level that the site or one of its routes states, or
+ * nullptr if release 2.0 can express the site. */
+[[nodiscard]] const struct hm_site_key *
+hm_site_find_newest_key(const struct hm_site_declaration *site);
 
 /* ---- logins ---- */
 
@@ -67,7 +73,7 @@ bool hm_site_has_login_service(const struct hm_site_declaration *site,
 /* ---- the values for a path ---- */
 
 /* Returns the options of the longest route that matches `path`, a normalized URI, and that states
- * `option`; or else the options of the site. Not for HM_SITE_OPTION_HEADERS. */
+ * any form of `option`; or else the options of the site. Not for HM_SITE_OPTION_HEADERS. */
 const struct hm_site_options *hm_site_find_options(const struct hm_site_declaration *site,
                                                    struct hm_bytes path,
                                                    enum hm_site_option option);
@@ -86,8 +92,10 @@ const struct hm_declared_route *hm_site_find_redirect(const struct hm_site_decla
 
 /* ---- text ---- */
 
-/* Appends a text such as "login sso /check". Equal logins have the same text. */
-void hm_site_login_describe(const struct hm_site_login *login, struct hm_buf *out);
-/* Appends `separator` and a text such as "timeout 30s" for each stated key and each header. */
+/* Appends `separator` and a text such as "timeout 30s" for each stated key, and for each item of a
+ * list or table. */
 void hm_site_options_describe(const struct hm_site_options *options, const char *separator,
                               struct hm_buf *out);
+/* Likewise, but omits the login, and only counts the items, as in "2 headers". */
+void hm_site_options_summarize(const struct hm_site_options *options, const char *separator,
+                               struct hm_buf *out);

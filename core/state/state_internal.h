@@ -280,7 +280,7 @@ void hm_state_decide(struct hm_state *state, const struct hm_message *request,
         row(host) row(write) row(emit)                          /* record_rules.c */        \
         row(fail) row(release)                                  /* removal_brake.c */       \
         row(takeover)                                           /* vhost_reservations.c */  \
-        row(sites)                                              /* site_changes.c */        \
+        row(sites_2_0) row(keyed_sites)                         /* site_changes.c */        \
         row(keep) row(lapse)                                    /* lite_request_rules.c */  \
         row(token) row(restricted_token)                        /* join_token_rules.c */    \
         row(admit) row(enroll)                                  /* admission_rules.c */     \

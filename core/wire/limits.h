@@ -18,6 +18,7 @@
 #define HM_SITE_REDIRECTS_MAX 64u
 #define HM_SITE_EXCLUSIVE_MAX 64u
 #define HM_SITE_HEADERS_MAX   16u
+#define HM_SITE_KEYS_MAX      64u
 /* Names, including redirects, that one request may declare or delete. */
 #define HM_SITE_CHANGES_MAX 1024u
 /* Names in a list of the members that run an older release. */

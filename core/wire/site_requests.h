@@ -1,5 +1,6 @@
 /* The requests to the role `control` about declared sites. The values of
- * the enums appear in messages, so they never change. */
+ * the enums appear in messages, so they never change. core/service/site_messages.h encodes a
+ * sites_command and a sites_page. */
 #pragma once
 
 enum hm_site_request {
@@ -8,10 +9,10 @@ enum hm_site_request {
     /* The body is "SERVICE NAME..", with at most twice HM_VHOSTS_MAX names. Fails with HM_NOT_FOUND
      * unless all names are declared for the service. */
     HM_SITE_REQUEST_CHECK_NAMES = 67,
-    /* The body is empty, or a text after which the names of the page sort. Returns a message
-     * sites_page. */
-    HM_SITE_REQUEST_LIST = 71,
-    /* The body is a message sites_command. Returns a message sites_report, also if the change is
+    /* Like HM_SITE_REQUEST_LIST, but fails with HM_WRONG_FEATURE if the page needs a newer message
+     * than sites_page_2_0. */
+    HM_SITE_REQUEST_LIST_2_0 = 71,
+    /* The body is a sites_command. Returns a message sites_report, also if the change is
      * refused or is not committed in time. The request itself fails if it is malformed or not
      * authorized, if the node does not have the cluster's state, or if a DNS server or nginx runs
      * release 1.3.
@@ -19,7 +20,7 @@ enum hm_site_request {
      * A command without changes is also committed. Afterward, the listing of the same control node
      * reflects all earlier changes. */
     HM_SITE_REQUEST_CHANGE,
-    /* The body is a message sites_command, and the request fails like HM_SITE_REQUEST_CHANGE.
+    /* The body is a sites_command, and the request fails like HM_SITE_REQUEST_CHANGE.
      * Changes nothing, and returns a JSON object with the arrays `effects` and `warnings` of POST
      * /sites. For a refused change, the object instead has `status`, `reason`, and `change`, which
      * is a position in the request or -1. */
@@ -39,6 +40,10 @@ enum hm_site_request {
      * `names`. An entry has a `site` with the flags `kept` and `restored`, which are true if that
      * side declares the name, or a `split` with the values of its record under those keys. */
     HM_SITE_REQUEST_LIST_UNDECIDED,
+
+    /* Since release 3.0. The body is empty, or a text after which the names of the page sort.
+     * Returns a sites_page. */
+    HM_SITE_REQUEST_LIST = 465,
 };
 
 /* The values of `severity` in an effect. */

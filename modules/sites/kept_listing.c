@@ -1,6 +1,7 @@
 #include "modules/sites/kept_listing.h"
 
 #include "core/programs/hivemind/output/json.h"
+#include "core/service/site_messages.h"
 #include "core/service/traffic_split.h"
 #include "core/state/sites/kept_rules.h"
 
@@ -30,8 +31,7 @@ void hm_kept_listing_list_sites(struct hm_module_ctx *ctx, const struct hm_role_
         sites[listed] = (struct hm_listed_site){name.site, name.target, source};
         bytes += rule->key.size + rule->value.size;
     }
-    hm_message_encode(&body,
-                      &HM_MSG(sites_page, .sites = sites, .sites_count = listed, .last = true));
+    hm_sites_page_encode(&(struct hm_sites_page){sites, listed, .last = true}, &body);
     hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }
 

@@ -23,6 +23,9 @@
 #define HEADER    "\nheader="  /* NAME:VALUE */
 #define BODY_SIZE "\nbody="    /* BYTES */
 #define TIMEOUT   "\ntimeout=" /* MILLISECONDS */
+#define KEY       "\nkey="     /* NAME TEXT, for a key with hm_site_key_is_new */
+/* Release 2.1 would ignore KEY, but finds an empty HEADER malformed, and then denies the site. */
+#define GUARDED_KEY HEADER KEY
 
 /* The space for the allowlists of a service. */
 #define LISTS_BYTES_MAX 3584u
@@ -36,10 +39,11 @@ _Static_assert(LISTS_BYTES_MAX + 512 + HM_SITE_SETTINGS_MAX * (1 + HM_TAG_BYTES_
 static void write_options(const struct hm_site_options *options, struct hm_buf *out)
 {
     const struct hm_site_login *login = hm_site_options_login(options);
-    if (options->states_login) {
+    const bool has_first_form = hm_site_key_is_stated(&hm_site_keys[HM_SITE_OPTION_LOGIN], options);
+    if (has_first_form) {
         hm_buf_append_text(out, LOGIN);
     }
-    if (login) {
+    if (has_first_form && login) {
         hm_buf_printf(out, "%s %.*s ", login->service.text, HM_TEXT(login->path));
         hm_buf_append(out, login->sign_in.data, login->sign_in.size);
     }
@@ -52,6 +56,12 @@ static void write_options(const struct hm_site_options *options, struct hm_buf *
     }
     if (options->timeout_ms) {
         hm_buf_printf(out, TIMEOUT "%" PRIu32, options->timeout_ms);
+    }
+    HM_EACH(hm_site_keys, HM_COUNT(hm_site_keys), key) {
+        if (hm_site_key_is_new(key) && hm_site_key_is_stated(key, options)) {
+            hm_buf_printf(out, GUARDED_KEY "%s ", key->name);
+            hm_site_key_print(key, options, out);
+        }
     }
 }
 
@@ -230,7 +240,27 @@ static bool parse_header(struct hm_site *site, struct hm_bytes value, struct hm_
     return true;
 }
 
-/* Like parse_line, for the lines of the five keys. Ignores other lines. */
+static bool parse_key(struct hm_site *site, struct hm_bytes value, struct hm_site_options *out)
+{
+    const uint8_t *space = memchr(value.data, ' ', value.size);
+    const struct hm_bytes name = {value.data, space ? (size_t)(space - value.data) : 0};
+    const struct hm_site_key *key = hm_site_key_find(name);
+    if (!key || !hm_site_key_is_new(key) ||
+        (hm_site_keys[key->base].is_site_only && site->declaration.routes_count)) {
+        return false;
+    }
+    const struct hm_bytes text = {space + 1, value.size - name.size - 1};
+    if (!hm_site_options_add(out, key, text, nullptr)) {
+        return false;
+    }
+    if (key->base == HM_SITE_OPTION_LOGIN) {
+        site->states_login = site->has_login = site->restricts_paths = true;
+    }
+    return true;
+}
+
+/* Like parse_line, for the lines of the options. Ignores other lines, which service settings use.
+ */
 static bool parse_option(struct hm_site *site, struct hm_bytes line)
 {
     uint32_t count = site->declaration.routes_count;
@@ -247,6 +277,8 @@ static bool parse_option(struct hm_site *site, struct hm_bytes line)
         options->body_bytes_max = strtoull((const char *)value.data, NULL, 10) & INT64_MAX;
     } else if (read_value(line, TIMEOUT, &value)) {
         options->timeout_ms = (uint32_t)strtoul((const char *)value.data, NULL, 10);
+    } else if (read_value(line, KEY, &value)) {
+        is_valid = parse_key(site, value, options);
     } else if (count && read_value(line, ROUTE_REDIRECT, &value)) {
         site->routes[count - 1].redirect = value;
     } else {
@@ -308,6 +340,9 @@ static void parse_rules(struct hm_site *site)
     clear_parsed_rules(site);
     bool is_valid = true;
     for (const char *line = site->rules, *end; *line && is_valid; line = end) {
+        if (line[1] == 'h' && strncmp(line, GUARDED_KEY, strlen(GUARDED_KEY)) == 0) {
+            line += strlen(HEADER);
+        }
         end = strchrnul(line + 1, '\n');
         is_valid = parse_line(site, (struct hm_bytes){(const uint8_t *)line, (size_t)(end - line)});
     }

@@ -1,6 +1,8 @@
 /* Fuzzes the record of a declared name. A worker must read back exactly the declared rules. */
 #include "ngx_hivemind/routing/site_rules.h"
 
+#include "core/service/site_messages.h"
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void compare_options(const struct hm_site_options *expected,

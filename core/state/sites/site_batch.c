@@ -261,13 +261,25 @@ static bool check_name_count(struct hm_site_batch *batch, size_t count_max)
                                 HM_SITE_CHANGES_MAX);
 }
 
+static bool check_level(struct hm_site_batch *batch, const struct hm_state *state,
+                        const struct hm_site_declaration *site, uint32_t position)
+{
+    const struct hm_site_key *key = hm_site_find_newest_key(site);
+    return !key || key->level <= hm_state_feature(state) ||
+           hm_site_batch_refuse(batch, REFUSAL(FEATURE, position, site->name),
+                                "the key `%s` of %.*s requires a finished upgrade to release %s: "
+                                "see `hivemind help upgrade`",
+                                key->name, HM_TEXT(site->name), hm_feature_release(key->level));
+}
+
 bool hm_site_batch_make(struct hm_site_batch *batch, const struct hm_state *state,
                         const struct hm_request_sites *request)
 {
     const struct hm_records *records = &state->view.records;
     for (uint32_t i = 0; i < request->changes_count; i++) {
         /* Until merge_names, a name can have both a deletion and a declaration. */
-        if (!add_change(batch, records, &request->changes[i], i) ||
+        if (!check_level(batch, state, &request->changes[i].site, i) ||
+            !add_change(batch, records, &request->changes[i], i) ||
             !check_name_count(batch, 2 * HM_SITE_CHANGES_MAX)) {
             return false;
         }

@@ -1,5 +1,6 @@
 #include "core/state/sites/site_changes.h"
 
+#include "core/service/site_messages.h"
 #include "core/state/outages/outage_rules.h"
 #include "core/state/sites/obsolete_rules.h"
 #include "core/state/state_internal.h"
@@ -229,18 +230,23 @@ static void emit_events(struct hm_state *state, const struct site_changes *chang
     }
 }
 
+static void report_refusal(struct hm_state *state, const struct hm_site_batch *batch,
+                           struct hm_outcome *out)
+{
+    const struct hm_message result = {.kind = HM_MSG_site_refusal, .site_refusal = batch->refusal};
+    hm_state_refuse(out, batch->status, "%.*s", HM_TEXT(hm_buf_view(&batch->reason)));
+    hm_state_set_result(state, &result, out);
+}
+
 /* The outcome has an index even if nothing changes, so that the request can serve as a barrier. */
-void hm_decide_sites(struct hm_state *state, const struct hm_request_sites *request,
-                     struct hm_outcome *out)
+static void decide_sites(struct hm_state *state, const struct hm_request_sites *request,
+                         struct hm_outcome *out)
 {
     HM_LOCAL(hm_site_batch, batch);
     HM_LOCAL(site_changes, changes);
     changes = (struct site_changes){.state = state, .batch = &batch};
     if (!collect_changes(&changes, request)) {
-        const struct hm_message result = {.kind = HM_MSG_site_refusal,
-                                          .site_refusal = batch.refusal};
-        hm_state_refuse(out, batch.status, "%s", hm_buf_text(&batch.reason));
-        hm_state_set_result(state, &result, out);
+        report_refusal(state, &batch, out);
         return;
     }
     emit_events(state, &changes, out);
@@ -255,4 +261,26 @@ void hm_decide_sites(struct hm_state *state, const struct hm_request_sites *requ
         hm_obsolete_rules_delete(state, out);
     }
     out->index = state->view.index;
+}
+
+void hm_decide_sites_2_0(struct hm_state *state, const struct hm_request_sites_2_0 *request,
+                         struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_request_sites sites = hm_request_sites_from_2_0(request, &arena);
+    decide_sites(state, &sites, out);
+}
+
+void hm_decide_keyed_sites(struct hm_state *state, const struct hm_request_keyed_sites *request,
+                           struct hm_outcome *out)
+{
+    HM_LOCAL(hm_site_batch, batch);
+    struct hm_request_sites sites;
+    if (hm_request_sites_from_keyed(request, &batch.arena, &sites) == HM_OK) {
+        decide_sites(state, &sites, out);
+        return;
+    }
+    hm_site_batch_refuse(&batch, (struct hm_site_refusal){.code = HM_SITE_REFUSAL_INVALID},
+                         "invalid request: a key of a site is unknown, repeated or malformed");
+    report_refusal(state, &batch, out);
 }

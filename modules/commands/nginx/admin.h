@@ -15,6 +15,7 @@ hm_doctor_run hm_check_nginx_blocks;
 hm_doctor_run hm_check_nginx_logins;
 hm_doctor_run hm_check_nginx_proxies;
 hm_doctor_run hm_check_certificates;
+hm_doctor_run hm_check_site_declarations;
 hm_doctor_run hm_check_exposed_backends;
 
 /* Checks that nginx's port is free and that nginx.conf includes the generated files, but only on a

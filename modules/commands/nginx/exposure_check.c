@@ -1,13 +1,13 @@
 /* Checks that clients on the Internet cannot bypass nginx, and with it TLS and IP allowlists, by
  * connecting directly to a backend on this machine. */
 #include "core/service/site_declaration.h"
-#include "core/wire/site_requests.h"
 #include "modules/commands/nginx/admin.h"
 #include "modules/commands/nginx/blocks/block_kinds.h"
 
 #include "core/conf/networks.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/service/site_selection.h"
+#include "modules/commands/nginx/site_reader.h"
 #include "ngx_hivemind/protocol/requests.h"
 
 #include <hivemind/json.h>
@@ -15,8 +15,7 @@
 
 #include <string.h>
 
-#define PORTS_MAX      256u /* to examine; each lookup scans /proc */
-#define SITE_PAGES_MAX 64u
+#define PORTS_MAX 256u /* to examine; each lookup scans /proc */
 
 /* ---- protected sites ---- */
 
@@ -105,26 +104,9 @@ static void add_declaration(json_t *services, const struct hm_site_declaration *
 static void add_declared_sites(struct hm_doctor *doctor, json_t *services,
                                const json_t *certificates)
 {
-    HM_LOCAL(hm_buf, after);
-    for (size_t i = 0; i < SITE_PAGES_MAX; i++) {
-        HM_LOCAL(hm_arena, arena);
-        struct hm_message reply, page;
-        const struct hm_message query =
-            HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SITE_REQUEST_LIST,
-                   .timeout_ms = hm_doctor_role_timeout_ms(doctor), .body = hm_buf_view(&after));
-        if (!hm_doctor_query(doctor, &query, HM_MSG_answer, &reply) ||
-            hm_message_decode_only(reply.answer.data, HM_MSG_sites_page, &arena, &page) != HM_OK) {
-            return;
-        }
-        HM_EACH(page.sites_page.sites, page.sites_page.sites_count, listed) {
-            if (listed->source == HM_SITE_SOURCE_DECLARED && listed->target.size == 0) {
-                add_declaration(services, &listed->site, certificates);
-            }
-            hm_buf_set(&after, listed->site.name);
-        }
-        if (page.sites_page.last) {
-            return;
-        }
+    struct hm_site_reader reader = {.doctor = doctor};
+    for (const struct hm_site_declaration *site; (site = hm_site_reader_next(&reader));) {
+        add_declaration(services, site, certificates);
     }
 }
 

@@ -273,14 +273,7 @@ static void add_option_cells(struct hm_cli *cli, const struct hm_name_rules *rul
         hm_site_find_login(&rules->site, route ? route->prefix : hm_bytes_of_text("/")).login;
     const struct hm_site_options *stated = route ? &route->options : &rules->site.options;
     hm_cli_cell(cli, "%s", login ? login->service.text : "-");
-    hm_site_options_describe(&(struct hm_site_options){.states_body_size = stated->states_body_size,
-                                                       .body_bytes_max = stated->body_bytes_max,
-                                                       .timeout_ms = stated->timeout_ms},
-                             ", ", &text);
-    if (stated->headers_count) {
-        hm_buf_printf(&text, ", %u header%s", stated->headers_count,
-                      stated->headers_count == 1 ? "" : "s");
-    }
+    hm_site_options_summarize(stated, ", ", &text);
     hm_cli_cell(cli, "%s", text.size ? hm_buf_text(&text) + strlen(", ") : "-");
 }
 

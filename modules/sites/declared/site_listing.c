@@ -1,7 +1,9 @@
 #include "modules/sites/declared/site_listing.h"
 
 #include "core/node/module_sites.h"
+#include "core/service/site_messages.h"
 #include "core/state/sites/declared_sites.h"
+#include "core/wire/site_requests.h"
 
 /* A page ends with the site that reaches one of these limits. */
 #define PAGE_SITES_MAX 1024u
@@ -85,8 +87,7 @@ void hm_site_listing_on_request(struct hm_module_ctx *ctx, const struct hm_role_
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, body);
     const struct hm_records *records = hm_module_records(ctx);
-    struct hm_message message = HM_MSG(sites_page);
-    struct hm_sites_page *page = &message.sites_page;
+    struct hm_sites_page *page = &(struct hm_sites_page){};
     struct name_walk walk = begin_walk(records, request->body);
     size_t bytes = 0;
     page->sites = hm_arena_alloc(&arena, PAGE_SITES_MAX, sizeof *page->sites);
@@ -95,7 +96,17 @@ void hm_site_listing_on_request(struct hm_module_ctx *ctx, const struct hm_role_
         advance_walk(&walk);
     }
     page->last = walk.name.size == 0;
-    hm_message_encode(&body, &message);
+    const struct hm_listed_site *newer =
+        HM_FIND(page->sites, page->sites_count, listed, hm_site_find_newest_key(&listed->site));
+    if (newer && request->number == HM_SITE_REQUEST_LIST_2_0) {
+        hm_buf_printf(&body, "%.*s has the key `%s`, which this program does not know: upgrade it",
+                      HM_TEXT(newer->site.name), hm_site_find_newest_key(&newer->site)->name);
+        hm_module_reply(
+            ctx, request->token,
+            &(struct hm_reply){.status = HM_WRONG_FEATURE, .reason = hm_buf_view(&body)});
+        return;
+    }
+    hm_sites_page_encode(page, &body);
     hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }
 

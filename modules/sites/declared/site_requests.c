@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/node/module_sites.h"
+#include "core/service/site_messages.h"
 #include "core/state/membership/feature_gate.h"
 #include "core/state/membership/feature_hold.h"
 #include "core/state/sites/kept_rules.h"
@@ -107,32 +108,68 @@ static bool take_decided_names(struct hm_bytes *body, struct hm_bytes *decided)
     return !in.bad;
 }
 
+/* An older voter could not decode the request, so the state machine's own test is not enough. */
+static bool check_level(const struct hm_module_ctx *ctx, const struct hm_request_sites *request,
+                        struct hm_buf *why)
+{
+    const struct hm_state *state = hm_module_state_machine(ctx);
+    struct hm_bytes site;
+    const struct hm_site_key *key = hm_request_sites_find_newest_key(request, &site);
+    if (!key || key->level <= hm_state_feature(state)) {
+        return true;
+    }
+    HM_LOCAL(hm_buf, what);
+    hm_buf_printf(&what, "the key `%s` of %.*s", key->name, HM_TEXT(site));
+    const struct hm_members *members = &hm_state_view(state)->members;
+    struct hm_outdated_members outdated = {};
+    HM_EACH(members->items, members->count, member) {
+        if (hm_member_supported_level(*member) < key->level) {
+            hm_outdated_members_add(&outdated, &(*member)->name);
+        }
+    }
+    if (outdated.total) {
+        hm_outdated_members_explain(&outdated, key->level, hm_buf_text(&what), why);
+    } else {
+        hm_buf_printf(why,
+                      "%s requires release %s, but the upgrade is not finalized: run `hivemind "
+                      "upgrade finalize`",
+                      hm_buf_text(&what), hm_feature_release(key->level));
+    }
+    return false;
+}
+
 bool hm_site_requests_accept(struct hm_module_ctx *ctx, const struct hm_role_request *request,
                              struct hm_arena *arena, struct hm_sites_command *out,
                              struct hm_bytes *decided)
 {
-    struct hm_message message;
+    HM_LOCAL(hm_buf, why);
     struct hm_bytes body = request->body;
     const bool decides = request->number == HM_SITE_REQUEST_DECIDE ||
                          request->number == HM_SITE_REQUEST_REVIEW_DECISION;
     *decided = (struct hm_bytes){};
-    if (body.size > HM_SITES_COMMAND_BYTES_MAX ||
-        (decides && !take_decided_names(&body, decided)) ||
-        hm_message_decode_only(body, HM_MSG_sites_command, arena, &message) != HM_OK ||
-        !hm_message_is_plain(&message)) {
+    enum hm_status status = HM_BAD_BYTES;
+    if (body.size <= HM_SITES_COMMAND_BYTES_MAX &&
+        (!decides || take_decided_names(&body, decided))) {
+        status = hm_sites_command_decode(body, arena, out);
+    }
+    if (status == HM_WRONG_FEATURE) {
+        return refuse_request(ctx, request, status,
+                              "a site has a key that this control node does not know: upgrade "
+                              "all members first");
+    }
+    if (status != HM_OK) {
         return refuse_request(ctx, request, HM_BAD_ARGUMENT,
                               "the request is malformed or too large");
     }
     const struct hm_outdated_members outdated = find_outdated_consumers(ctx);
     if (outdated.total) {
-        HM_LOCAL(hm_buf, why);
         hm_buf_append_text(&why, "cannot change sites while a DNS server or nginx runs release "
                                  "1.3. First upgrade or stop ");
         hm_outdated_members_print(&outdated, &why);
         return refuse_request(ctx, request, HM_WRONG_FEATURE, hm_buf_text(&why));
     }
-    *out = message.sites_command;
-    return true;
+    return check_level(ctx, &out->request, &why) ||
+           refuse_request(ctx, request, HM_WRONG_FEATURE, hm_buf_text(&why));
 }
 
 /* ---- the commit ---- */

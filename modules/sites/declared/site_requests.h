@@ -3,7 +3,7 @@
  * change. */
 #pragma once
 
-#include "core/wire/message.h"
+#include "core/service/site_structs.h"
 
 #include <hivemind/module.h>
 
@@ -15,7 +15,8 @@ struct hm_site_requests {
 
 /* Decodes the untrusted command of a request into `out` and `arena`, and sets `decided` to the
  * lines with the names that the request decides. Returns false after replying if the command is
- * malformed, or if a DNS server or nginx runs release 1.3. */
+ * malformed, if it has a key above the committed feature level, or if a DNS server or nginx runs
+ * release 1.3. */
 HM_MUST_USE bool hm_site_requests_accept(struct hm_module_ctx *ctx,
                                          const struct hm_role_request *request,
                                          struct hm_arena *arena, struct hm_sites_command *out,

@@ -12,6 +12,8 @@
 
 /* ---- schema ---- */
 
+#define SCHEMA_ROW(id, name, schema, ...) {name, HM_SITE_KEY_SCHEMA schema},
+
 static const struct hm_conf_key route_keys[] = {
     {"prefix", HM_CONF_TEXT, .required = true, .help = "path prefix, such as /api"},
     {"service", HM_CONF_SERVICE, .absent = "the route selects no backend",
@@ -22,7 +24,10 @@ static const struct hm_conf_key route_keys[] = {
              "prefixes and the keyword private"},
     {"redirect", HM_CONF_TEXT, .min = 1, .absent = "the route does not redirect",
      .help = "path or URL that replaces the prefix in a redirect with status 308"},
-    HM_SITE_OPTION_KEYS,
+#define HM_SITE_KEY SCHEMA_ROW
+#define HM_SITE_ONLY_KEY(...)
+#define HM_SITE_FORM(...)
+#include "core/service/site_keys.def"
 };
 static const struct hm_conf_schema route_schema = {route_keys, HM_COUNT(route_keys), "A route."};
 
@@ -38,7 +43,10 @@ static const struct hm_conf_key site_keys[] = {
      .help = "further names, which redirect to the site"},
     {"routes", HM_CONF_MAP, HM_CONF_LIST, .child = &route_schema,
      .help = "paths with their own service, allowlist or options"},
-    HM_SITE_OPTION_KEYS,
+#define HM_SITE_KEY      SCHEMA_ROW
+#define HM_SITE_ONLY_KEY SCHEMA_ROW
+#define HM_SITE_FORM(...)
+#include "core/service/site_keys.def"
 };
 const struct hm_conf_schema hm_site_schema = {site_keys, HM_COUNT(site_keys), "A site."};
 
@@ -127,7 +135,7 @@ static struct hm_site_declaration read_site(struct hm_arena *arena, const struct
         .allow = read_allow(arena, map, errors),
         .redirects = hm_arena_alloc(arena, redirects->count, sizeof *site.redirects),
         .routes = hm_arena_alloc(arena, routes->count, sizeof *site.routes),
-        .options = hm_site_options_read(map, arena),
+        .options = hm_site_options_read(map, arena, errors),
     };
     for (const struct hm_conf_node *item = redirects->first; item; item = item->next) {
         site.redirects[site.redirects_count++].name = hm_site_copy_name(arena, item->text);
@@ -142,7 +150,7 @@ static struct hm_site_declaration read_site(struct hm_arena *arena, const struct
             .allow = has_allow ? read_allow(arena, item, errors) : hm_bytes_of_text(""),
             .omits_allow = !has_allow,
             .redirect = hm_arena_copy(arena, hm_bytes_of_text(redirect ? redirect : "")),
-            .options = hm_site_options_read(item, arena),
+            .options = hm_site_options_read(item, arena, errors),
         };
     }
     return site;
@@ -178,7 +186,7 @@ static const struct hm_conf_node *locate_error(const struct hm_conf_node *map,
         }
     }
     if (error->field == HM_SITE_FIELD_OPTIONS || error->field == HM_SITE_FIELD_ROUTE_OPTIONS) {
-        return hm_site_options_locate(node, error->option, error->header);
+        return hm_site_options_locate(node, error->option, error->option_item);
     }
     return key && hm_conf_is_set(node, key) ? hm_conf_get(node, key) : node;
 }
@@ -256,10 +264,6 @@ bool hm_site_file_read(struct hm_site_file *file, const struct hm_conf_node *roo
         struct hm_site_declaration site = read_site(&file->arena, map, errors);
         check_site(&site, map, file, errors);
         hm_site_declaration_sort(&site);
-        hm_site_options_sort(&site.options);
-        HM_EACH(site.routes, site.routes_count, route) {
-            hm_site_options_sort(&route->options);
-        }
         HM_APPEND(file->sites, file->count) = site;
     }
     return errors->count == 0;

@@ -2,6 +2,7 @@
 
 #include "core/conf/networks.h"
 #include "core/programs/hivemind/output/json.h"
+#include "core/service/site_messages.h"
 
 #include <hivemind/json.h>
 
@@ -21,12 +22,11 @@ static size_t measure_entry(const struct hm_site_declaration *site)
 static enum hm_status decode_page(struct hm_site_inventory *inventory, struct hm_bytes body,
                                   struct hm_sites_page *page)
 {
-    struct hm_message message;
     struct hm_bytes copy = hm_arena_copy(&inventory->arena, body);
-    if (hm_message_decode_only(copy, HM_MSG_sites_page, &inventory->arena, &message) != HM_OK) {
-        return HM_BAD_BYTES;
+    const enum hm_status status = hm_sites_page_decode(copy, &inventory->arena, page);
+    if (status != HM_OK) {
+        return status;
     }
-    *page = message.sites_page;
     inventory->bytes += body.size;
     inventory->bytes += HM_SUM(page->sites, page->sites_count, one, measure_entry(&one->site));
     return inventory->bytes > BYTES_MAX ? HM_TOO_LARGE : HM_OK;

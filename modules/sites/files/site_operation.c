@@ -1,6 +1,7 @@
 #include "modules/sites/files/site_operation.h"
 
 #include "core/programs/hivemind/output/json.h"
+#include "core/service/site_messages.h"
 
 /* ---- failures ---- */
 
@@ -25,7 +26,9 @@ static void fail_with_reason(struct hm_site_operation *operation, uint16_t code,
 static void reject_response(struct hm_site_operation *operation, enum hm_status status)
 {
     hm_buf_printf(&operation->error, "cannot read the response about the sites: %s",
-                  hm_status_text(status));
+                  status == HM_WRONG_FEATURE
+                      ? "a site has a key that this program does not know. Upgrade the program"
+                      : hm_status_text(status));
     fail_operation(operation, status);
 }
 
@@ -49,8 +52,8 @@ static void encode_command(struct hm_site_operation *operation)
     if (operation->plan.kept) {
         hm_wire_put_bytes(&operation->body, hm_buf_view(&operation->plan.decided));
     }
-    hm_message_encode(&operation->body,
-                      &HM_MSG(sites_command, .request = request, .timeout_ms = operation->wait_ms));
+    hm_sites_command_encode(&(struct hm_sites_command){request, operation->wait_ms},
+                            &operation->body);
 }
 
 /* The names that an operation needs, in bytewise order. An empty name is no limit. */
@@ -108,13 +111,14 @@ bool hm_site_operation_next(struct hm_site_operation *operation, struct hm_site_
     case HM_SITE_STEP_SYNC:
         query->number = HM_SITE_REQUEST_CHANGE;
         query->wait_ms = operation->wait_ms;
-        hm_message_encode(&operation->body, &HM_MSG(sites_command, .timeout_ms = 0));
+        hm_sites_command_encode(&(struct hm_sites_command){}, &operation->body);
         break;
     case HM_SITE_STEP_KEPT:
         query->number = HM_SITE_REQUEST_LIST_KEPT;
         break;
     case HM_SITE_STEP_LIST:
-        query->number = HM_SITE_REQUEST_LIST;
+        query->number =
+            operation->has_old_control_node ? HM_SITE_REQUEST_LIST_2_0 : HM_SITE_REQUEST_LIST;
         hm_buf_set(&operation->body, find_page_start(operation));
         break;
     case HM_SITE_STEP_REVIEW:
@@ -152,6 +156,18 @@ static void prepare_change(struct hm_site_operation *operation)
     enum hm_status status = make_plan(operation);
     if (status != HM_OK) {
         fail_operation(operation, status);
+        return;
+    }
+    struct hm_bytes site;
+    const struct hm_site_key *key = hm_request_sites_find_newest_key(
+        &(struct hm_request_sites){operation->plan.changes, (uint32_t)operation->plan.count},
+        &site);
+    if (key && operation->has_old_control_node) { /* that node would find the request malformed */
+        hm_buf_printf(&operation->error,
+                      "the key `%s` of %.*s requires release %s on all members, but a control node "
+                      "runs an older release: see `hivemind help upgrade`",
+                      key->name, HM_TEXT(site), hm_feature_release(key->level));
+        fail_operation(operation, HM_WRONG_FEATURE);
         return;
     }
     encode_command(operation);
@@ -357,6 +373,9 @@ void hm_site_operation_input(struct hm_site_operation *operation, const struct h
     if (operation->step == HM_SITE_STEP_KEPT &&
         (reply->status == HM_OK || reply->status == HM_WRONG_FEATURE)) {
         take_kept_sites(operation, reply->data);
+    } else if (operation->step == HM_SITE_STEP_LIST && reply->status == HM_WRONG_FEATURE &&
+               !operation->has_old_control_node) {
+        operation->has_old_control_node = true;
     } else if (reply->status != HM_OK) {
         fail_with_reason(operation, reply->status, reply->reason);
     } else if (operation->step == HM_SITE_STEP_LIST) {

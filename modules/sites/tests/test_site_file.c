@@ -25,6 +25,8 @@ TEST(an_invalid_option_is_reported_with_its_line)
         {"response_headers: {A: \"b\\r\\nSet-Cookie: c\"}", "response_headers"},
         {"response_headers: {'A B': c}", "the name of a header"},
         {"response_headers: {A: b, a: c}", "listed twice"},
+        {"response_headers: {A: \"b\\tC:d\"}", "response_headers"},
+        {"response_headers: {'A:b': c}", "colon"},
         {"timeout: 1s", "2s"},
         {"max_body_size: -1", "size"},
         {"routes: [{prefix: /a, redirect: /a/b}]", "below the prefix"},
@@ -84,6 +86,11 @@ TEST(every_key_distinguishes_two_declarations)
         HM_LOCAL(hm_conf_errors, errors);
         hm_buf_printf(&text, "sites: [" SHOP_WITH("%s") "]", keys[i]);
         assert_true(hm_site_file_parse(&files[i], "sites.yaml", hm_buf_view(&text), &errors));
+        HM_LOCAL(hm_site_file, exported);
+        hm_buf_clear(&text);
+        hm_site_file_write(&files[i], &text);
+        assert_true(hm_site_file_parse(&exported, "export.yaml", hm_buf_view(&text), &errors));
+        assert_true(hm_site_declaration_equal(files[i].sites, exported.sites));
         for (size_t other = 0; other <= i; other++) {
             assert_int_equal(hm_site_declaration_equal(files[i].sites, files[other].sites),
                              i == other);

@@ -1,11 +1,14 @@
 """The data directories, backups and saved routing tables of release 2.0.0 and of every later release open, whole.
 tests/README.md describes the fixtures."""
 
+import json
+
 import pytest
 
 from cluster import HIVEMIND
 from fixture_answers import find_differences
 from fixture_cluster import CONTROL, FixtureCluster, run_backends
+from fixture_contents import PLAIN_SITES, SITES_WITH_OPTIONS
 from fixture_files import ARCHIVE, FOLDER, SCENARIOS, await_answers, list_scenarios, load_answers, open_scenario
 from paths import NGINX_MODULE
 
@@ -33,6 +36,11 @@ def test_stored_data_gives_the_recorded_answers(release, scenario):
             cluster.await_success(CONTROL, "upgrade", "finalize", "--yes")
         if differences := differences or await_answers(cluster, answers):
             pytest.fail("\n".join([f"the data of release {release} is lost or changed:", *differences]), pytrace=False)
+        if scenario in ("journal", "snapshot", "backup"):
+            for sites in PLAIN_SITES, SITES_WITH_OPTIONS:
+                output = cluster.run_command(CONTROL, "site", "apply", cluster.write_file("sites.yaml", sites), "--format=json")
+                result = json.loads(output)
+                assert result["changes"] == [] and result["unchanged"] == sites.count("name: "), output
 
 
 @pytest.mark.quick

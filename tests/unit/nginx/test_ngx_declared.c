@@ -276,3 +276,20 @@ TEST(a_route_to_instances_with_virtual_hosts_is_unavailable)
     assert_true(announce(world, SECOND, "api", "", ""));
     assert_int_equal(find_outage(&proxy), HM_CAUSE_NONE);
 }
+
+TEST(an_unknown_key_in_the_rules_denies_the_site)
+{
+    static const char *const lines[] = {"\nheader=\nkey=novelty 1", "\nkey=novelty 1",
+                                        "\nheader=\nkey=response_headers A:b",
+                                        "\nheader=\nkey=", "\nheader="};
+    static struct hm_site site;
+    HM_EACH(lines, HM_COUNT(lines), line) {
+        HM_LOCAL(hm_buf, rules);
+        hm_buf_append_text(&rules, "\ndeclared\nnovelty=1");
+        hm_site_set_rules(&site, hm_buf_view(&rules));
+        assert_false(site.is_closed);
+        hm_buf_append_text(&rules, *line);
+        hm_site_set_rules(&site, hm_buf_view(&rules));
+        assert_true(site.is_closed);
+    }
+}

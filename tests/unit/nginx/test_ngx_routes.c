@@ -1,7 +1,9 @@
 /* Tests how nginx's routing table is built from the catalog: endpoints and their states. */
 #include "core/base/memory.h"
+
 #include "core/node/catalog/service_index.h"
 #include "core/service/availability.h"
+#include "core/service/site_messages.h"
 #include "core/state/sites/declared_sites.h"
 #include "ngx_hivemind/routing/route_builder.h"
 #include "ngx_hivemind/routing/site_rules.h"

@@ -1,6 +1,8 @@
 /* Tests the rules of a name, and the clients that they admit to a path. */
 #include "core/base/words.h"
+
 #include "core/service/site_access.h"
+#include "core/service/site_messages.h"
 #include "tests/unit/test.h"
 
 #define OFFICE  "192.0.2.1"
@@ -130,7 +132,7 @@ static enum hm_message_kind find_record_kind(const char *routes)
 TEST(release_1_3_can_read_every_record_that_omits_no_allow)
 {
     assert_int_equal(find_record_kind("/api api any"), HM_MSG_declared_name_1_3);
-    assert_int_equal(find_record_kind("/api api -"), HM_MSG_declared_name);
+    assert_int_equal(find_record_kind("/api api -"), HM_MSG_declared_name_2_0);
 }
 
 TEST(a_stored_site_with_exclusive_services_is_decoded)
@@ -176,7 +178,8 @@ TEST(release_1_3_cannot_decode_a_declaration_with_an_option)
     name.site.routes->options.states_login = true;
     hm_declared_name_encode(&name, &value);
     assert_int_equal(
-        hm_message_decode_only(hm_buf_view(&value), HM_MSG_declared_name, &arena, &message), HM_OK);
+        hm_message_decode_only(hm_buf_view(&value), HM_MSG_declared_name_2_0, &arena, &message),
+        HM_OK);
 }
 
 TEST(a_redirect_without_a_prefix_is_invalid)

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/service/host_config.h"
+#include "core/service/site_messages.h"
 #include "core/state/sites/site_changes.h"
 #include "tests/unit/state/authorization/admission_world.h"
 
@@ -50,8 +51,9 @@ static inline uint8_t change_sites(struct world *world, struct hm_site_change *c
                                    uint32_t count, bool take_over)
 {
     HM_LOCAL(hm_site_batch, batch);
-    const struct hm_message request = HM_MSG(request_sites, changes, count, take_over);
-    bool is_accepted = hm_state_accepts_sites(world->state, &request.request_sites, &batch);
+    const struct hm_request_sites sites = {changes, count, take_over};
+    const struct hm_message request = hm_request_sites_to_message(&sites, &world->arena);
+    bool is_accepted = hm_state_accepts_sites(world->state, &sites, &batch);
     struct hm_outcome outcome = apply_as(world, LEADER, &request);
     assert_int_equal(outcome.status, batch.status);
     if (is_accepted) {
