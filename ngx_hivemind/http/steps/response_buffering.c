@@ -71,6 +71,30 @@ static ngx_int_t begin_body(void *data)
     return result;
 }
 
+/* Without buffering, nginx passes a download through the small buffer of the headers, with two
+ * system calls for each part. If only the response has disabled buffering, as a block of `--files`
+ * does, the download gets one buffer with the memory that buffering would have used. The headers
+ * still point into the old buffer, which the pool keeps. */
+static void enlarge_buffer(ngx_http_request_t *r, ngx_http_upstream_t *upstream)
+{
+    const ngx_http_upstream_conf_t *conf = upstream->conf;
+    ngx_buf_t *buffer = &upstream->buffer;
+    const off_t permitted_bytes = (off_t)conf->bufs.num * (off_t)conf->bufs.size;
+    const off_t size = ngx_min(upstream->headers_in.content_length_n, permitted_bytes);
+    if (!conf->buffering || r != r->main || r->method == NGX_HTTP_HEAD ||
+        size <= 2 * (buffer->end - buffer->start)) {
+        return;
+    }
+    u_char *start = ngx_pnalloc(r->pool, (size_t)size);
+    if (start == nullptr) {
+        return;
+    }
+    buffer->last = ngx_cpymem(start, buffer->pos, (size_t)(buffer->last - buffer->pos));
+    buffer->start = start;
+    buffer->pos = start;
+    buffer->end = start + size;
+}
+
 ngx_int_t ngx_http_hivemind_control_buffering(ngx_http_request_t *r)
 {
     ngx_http_upstream_t *upstream = r->upstream;
@@ -87,6 +111,7 @@ ngx_int_t ngx_http_hivemind_control_buffering(ngx_http_request_t *r)
     }
     if (!upstream->buffering) {
         flush_http2_headers(r);
+        enlarge_buffer(r, upstream);
     } else if (upstream->pipe->input_ctx == r && upstream->input_filter_init != begin_body) {
         request->begin_body = upstream->input_filter_init;
         upstream->input_filter_init = begin_body;

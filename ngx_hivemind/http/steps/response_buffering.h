@@ -7,8 +7,9 @@
 
 #pragma GCC visibility push(hidden)
 
-/* The step that passes on each part of a stream, and limits the response's temporary file
- * (temp_files.h). Must follow every step that can disable buffering. Never fails. */
+/* The step that passes on each part of a stream, sizes the buffer of a download, and limits the
+ * response's temporary file (temp_files.h). Must follow every step that can disable buffering.
+ * Never fails. */
 ngx_int_t ngx_http_hivemind_control_buffering(ngx_http_request_t *r);
 
 #pragma GCC visibility pop
