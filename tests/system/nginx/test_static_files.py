@@ -1,0 +1,247 @@
+"""`announce --files`: the responses of the generated block, and the life cycle of the block's file."""
+
+import concurrent.futures
+import contextlib
+import gzip
+import http.client
+import json
+import os
+import pathlib
+import random
+import shlex
+import socket
+import subprocess
+import tempfile
+
+import pytest
+
+import namespaces
+import previous_release
+from cluster import DEADLINE_S, Cluster, free_ports, hivemind, until
+from nginx_program import nginx_command
+from site_cluster import CONFIG, GeneratedProxy
+from site_file import apply, route, site
+
+pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
+
+# Settings of the operator that every block inherits.
+INHERITED = """types { text/html html; text/css css; application/javascript js; } default_type text/html;
+    autoindex on; open_file_cache max=100; expires 1d;"""
+SCRIPT = "let text = 'compressible';\n" * 100
+
+
+class Machine:
+    """A host and its nginx. A stand-in for the program `nginx` leads the commands to that nginx."""
+
+    def __init__(self, node, proxy, www):
+        self.node, self.proxy, self.www = node, proxy, www
+        self.program = proxy.dir / "commands/nginx"
+        self.program.parent.mkdir()
+        self.program.write_text(f"""#!/bin/sh
+            [ "$1" = -V ] || exec {shlex.join(nginx_command(proxy.dir / "test.log", "-c", proxy.dir / "conf"))} "$@"
+            echo 'nginx version: nginx/1.22.1'
+            echo 'configure arguments: --conf-path={proxy.dir}/conf'
+            """)
+        self.program.chmod(0o755)
+
+    def run(self, *arguments, code=0):
+        done = hivemind(*arguments, "--socket", self.node.socket, env={"PATH": f"{self.program.parent}:{os.environ['PATH']}"})
+        assert code is None or done.returncode == code, done
+        return done
+
+    def create(self, name, files):
+        for path, content in files.items():
+            file = self.www / name / path
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_bytes(content if isinstance(content, bytes) else content.encode())
+        return self.www / name
+
+    def publish(self, service, port, directory, *options):
+        return self.run("announce", service, port, "--files", directory, "--vhost", f"{service}.corp.internal", "--wait-healthy=20s", *options)
+
+    def request(self, service, path, method="GET", **headers):
+        """Returns the status, the headers and the body."""
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.proxy.values["http"], DEADLINE_S)) as connection:
+            connection.request(method, path, headers={"Host": f"{service}.corp.internal", **{key.replace("_", "-"): headers[key] for key in headers}})
+            response = connection.getresponse()
+            return response.status, response.headers, response.read()
+
+    def get(self, service, path="/"):
+        return self.proxy.get(f"{service}.corp.internal", path)
+
+    def block(self, port):
+        return self.proxy.dir / f"conf.d/hivemind-files-{port}.conf"
+
+    def count_reloads(self):
+        return (self.proxy.dir / "log").read_text().count("(SIGHUP) received")
+
+    def diagnose(self):
+        findings = json.loads(self.run("doctor", "--format", "json", code=None).stdout)["findings"]
+        return [one["what"] for one in findings if one["check"] == "nginx-blocks"]
+
+
+class UnprivilegedProxy(GeneratedProxy):
+    config = CONFIG.replace("user root", "user nobody nogroup").replace("access_log off;", f"access_log off; {INHERITED}")
+
+
+def is_open(port):
+    with socket.socket() as client:
+        return client.connect_ex(("127.0.0.1", port)) == 0
+
+
+@pytest.fixture(scope="module")
+def machine():
+    namespaces.enter()
+    with Cluster() as cluster, tempfile.TemporaryDirectory() as www:
+        os.chmod(www, 0o755)
+        cluster.dir.chmod(0o755)
+        port, = free_ports(1)
+        node = cluster.add("c1", port, "control, host", "control: {bootstrap: true}\n").start()
+        until("the node is ready", node.is_healthy)
+        with UnprivilegedProxy(cluster, "c1-nginx", port) as proxy:
+            yield Machine(node, proxy, pathlib.Path(www))
+
+
+def test_a_directory_is_served_by_the_rules_of_the_manual(machine):
+    download = random.Random(1).randbytes(3_000_001)
+    root = machine.create('do "cs; {é} #\\', {
+        "index.html": "home", "404.html": "lost", "guide/index.html": "guide", "a b?/index.html": "odd", "v1.js/index.html": "v1",
+        "assets/app.mjs": SCRIPT, "site.webmanifest": "{}", "download": download, ".well-known/security.txt": "contact",
+        ".well-known/.env": "secret", ".well-known-not/key": "secret", ".git/config": "secret", "admin/index.html": "secret"})
+    (root / "alias").symlink_to("admin")
+    assert f"{root}/alias is a symbolic link" in machine.run("announce", "docs", 8081, "--files", root).stderr
+    (root / "page.html").symlink_to("admin/index.html")
+    apply(machine.node, site("manual.corp.internal", "docs", route("/manual", "docs", strip=True), route("/admin", allow=["192.0.2.0/24"])))
+    until("the site is served", lambda: machine.get("manual") == "200 home")
+
+    for path, wanted in {"/guide/": "200 guide", "/a%20b%3f/": "200 odd", "/.well-known/security.txt": "200 contact", "/admin/": "403",
+                         "/manual/guide?a=b": "302 ./guide/?a=b", "/a%20b%3f": "302 ./a%20b%3f/", "/v1.js": "302 ./v1.js/",
+                         "/guide/index": "404", "/assets/": "404", "/.git/config": "404", "/%2egit/config": "404",
+                         "/.well-known/.env": "404", "/.well-known-not/key": "404"}.items():
+        assert machine.get("manual", path) == wanted, path
+    assert {machine.get("manual", "/alias/"), machine.get("manual", "/page.html")} <= {"403", "404"}
+    assert machine.request("manual", "/missing")[::2] == (404, b"lost")
+    assert machine.request("manual", "/", Cookie="a=" + "b" * 20_000)[::2] == (200, b"home")
+
+    _, headers, body = machine.request("manual", "/assets/app.mjs", Accept_Encoding="gzip")
+    assert headers.get_content_type() == "text/javascript" and gzip.decompress(body).decode() == SCRIPT
+    assert machine.request("manual", "/assets/app.mjs", If_None_Match=headers["ETag"])[0] == 304
+    assert machine.request("manual", "/site.webmanifest")[1].get_content_type() == "application/manifest+json"
+    _, headers, body = machine.request("manual", "/download")
+    assert headers["Content-Type"] == "application/octet-stream" and body == download
+    assert machine.request("manual", "/download", Range="bytes=7-999999")[::2] == (206, download[7:1_000_000])
+    assert machine.request("manual", "/download", "HEAD")[1]["Content-Length"] == str(len(download))
+    for path in "/", "/index.html", "/missing":
+        headers = machine.request("manual", path)[1]
+        assert not {"ETag", "Last-Modified"} & set(headers), path
+
+
+def test_an_application_gets_deep_links_and_is_deployed_by_a_link(machine):
+    for version in "one", "two":
+        os.utime(machine.create(version, {"index.html": version}) / "index.html", (1, 1))
+    current = machine.www / "current"
+    current.symlink_to("one")
+    machine.publish("app", 8082, current, "--spa")
+    for path in "/", "/users/john.doe", "/users/", "/old.html":
+        assert machine.get("app", path) == "200 one" and "ETag" not in machine.proxy.headers, path
+    for path in "/old.js", "/old.mjs", "/logo.PNG", "/data.json", "/.env":
+        assert machine.request("app", path, Accept="text/html")[0] == 404, path
+    assert machine.request("app", "/api/orders", "POST")[0] == 405
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", 8082, DEADLINE_S)) as direct:
+        direct.request("GET", "/users/")
+        assert direct.getresponse().headers.get_all("Cache-Control") == ["no-cache"]
+
+    current.unlink()
+    current.symlink_to("two")
+    assert machine.request("app", "/", If_Modified_Since="Thu, 01 Jan 1970 00:00:01 GMT")[::2] == (200, b"two")
+    assert machine.proxy.curl("http://127.0.0.1:8082/.hivemind/ready") == "200"
+    (current / "index.html").unlink()
+    assert machine.proxy.curl("http://127.0.0.1:8082/.hivemind/ready") == "503"
+    assert "check=/.hivemind/ready" in machine.node.json("services", "app")[0]["tags"]
+
+
+def test_bad_arguments_name_the_correction(machine):
+    for arguments, advice in ((["--spa"], "needs --files"), (["--files", ""], "path of a directory"), (["--files", "//"], "whole file system"),
+                              (["--files", "/srv/$host"], "symbolic link"), (["--files", "/srv/a\nb"], "symbolic link"),
+                              (["--files", "/srv", "--label"], "container label"),
+                              *((["--files", "/srv", option], f"Omit {option.partition('=')[0]}")
+                                for option in ("--address=10.0.0.1", "--backend-https", "--check=tcp", "--ttl=1m", "--udp"))):
+        assert advice in machine.run("announce", "bad", 8083, *arguments, code=2).stderr
+
+
+def test_a_failed_announcement_changes_nothing(machine):
+    good = machine.create("good", {"notes.txt": "notes"})
+    closed = machine.create("closed", {"index.html": "closed"})
+    (closed / "index.html").chmod(0o600)
+    machine.publish("notes", 8084, good)
+    machine.run("announce", "plain", 8085)
+    before = {path: path.read_text() for path in (machine.proxy.dir / "conf.d").iterdir()}
+
+    def assert_refused(reason, *arguments, code=1):
+        assert reason in machine.run("announce", *arguments, code=code).stderr
+        assert {path: path.read_text() for path in (machine.proxy.dir / "conf.d").iterdir()} == before and not is_open(8086)
+
+    assert_refused("No such file", "new", 8086, "--files", good / "missing")
+    assert_refused("Not a directory", "new", 8086, "--files", good / "notes.txt")
+    assert_refused("index.html is missing", "new", 8086, "--files", good, "--spa")
+    assert_refused("Give the user nobody access", "new", 8086, "--files", closed)
+    assert_refused("Give the user nobody access", "notes", 8084, "--files", closed)
+    assert_refused("outgoing connections", "new", 50_000, "--files", good)
+    assert_refused("in use by", "new", machine.proxy.values["http"], "--files", good)
+    assert_refused("belongs to service notes", "new", 8084, "--files", good)
+    assert_refused("belongs to service notes", "new", 8084)
+    assert_refused("belongs to service plain", "new", 8085, "--files", good)
+    assert_refused("without --files", "notes", 8084)
+    assert_refused("check=bogus", "new", 8086, "--files", good, "--tag", "check=bogus", code=2)  # by the node, after the reload
+    broken = machine.proxy.dir / "stream-broken.conf"
+    broken.write_text("nonsense;")
+    try:
+        assert_refused('unknown directive "nonsense"', "new", 8086, "--files", good)
+    finally:
+        broken.unlink()
+    assert not machine.node.json("services", "new")
+    until("the previous directory is served", lambda: machine.get("notes", "/notes.txt") == "200 notes")
+
+
+def test_a_block_lives_as_long_as_its_instance(machine):
+    root = machine.create("wiki", {"index.html": "wiki"})
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(lambda port: machine.publish("wiki", port, root), (8087, 8088)))
+    reloads = machine.count_reloads()
+    machine.block(8087).write_text(machine.block(8087).read_text() + "# edited\n")
+    for port in 8087, 8088:
+        machine.publish("wiki", port, f"{root}/")
+    assert machine.count_reloads() == reloads > 0 and machine.diagnose() == []
+    assert "was edited" in machine.run("announce", "wiki", 8087, "--files", root, "--spa", code=1).stderr
+
+    machine.run("withdraw", "wiki", 8087)
+    assert not is_open(8087) and not machine.block(8087).exists() and machine.get("wiki") == "200 wiki"
+    assert machine.block(8087).with_suffix(".conf.old").read_text().endswith("# edited\n")
+
+    text = machine.block(8088).read_text()
+    machine.block(8088).unlink()
+    assert "no `server` block" in "".join(machine.diagnose())
+    machine.node.cli("withdraw", "wiki")
+    machine.block(8088).write_text(text)
+    assert "wiki is not announced" in "".join(machine.diagnose())
+    machine.run("withdraw", "wiki")
+    assert not is_open(8088) and machine.diagnose() == []
+    machine.run("withdraw", "wiki", code=3)
+
+
+@pytest.mark.full
+@pytest.mark.plain_nginx  # nginx loads the module of the previous release
+def test_the_previous_release_starts_with_a_block_and_admits_nobody(machine):
+    machine.publish("old", 8089, machine.create("old", {"index.html": "old"}), "--spa")
+    block = machine.block(8089).read_text().replace("8089", "8090")
+    directory = machine.proxy.dir / "previous"
+    directory.mkdir()
+    paths = " ".join(f"{kind}_temp_path {directory}/t;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    (directory / "conf").write_text(f"load_module {previous_release.build() / 'nginx/ngx_hivemind.so'}; pid {directory}/pid;"
+                                    f"error_log {directory}/log; events {{ }} http {{ {paths}\n{block} }}")
+    with subprocess.Popen(nginx_command(directory / "log", "-c", directory / "conf", "-g", "daemon off;")) as nginx:
+        try:
+            until("nginx listens", lambda: is_open(8090))
+            assert {machine.proxy.curl(f"http://127.0.0.1:8090{path}") for path in ("/", "/users/1", "/.hivemind/ready")} == {"403"}
+        finally:
+            nginx.terminate()
