@@ -12,6 +12,8 @@
  * the earlier distinct texts.
  */
 #include "core/programs/hivemind/output/show.h"
+#include "core/service/files_tag.h"
+#include "core/service/relay_tag.h"
 #include "modules/roles/http/api.h"
 #include "modules/roles/http/route_table.h"
 #include "modules/roles/http/severity.h"
@@ -37,6 +39,19 @@ static void print_text(struct hm_json_printer *printer, json_t *numbers, struct 
                              number ? json_incref(number) : hm_json_text(hm_buf_view(text)));
 }
 
+/* Appends the remark for an instance that nginx itself provides. */
+static void describe_block(const struct hm_instance_view *instance, struct hm_buf *text)
+{
+    const char *separator = instance->reason.size ? ", " : "";
+    struct hm_addr target = hm_tags_relay_target(instance->tags, instance->tags_count);
+    if (!hm_addr_is_none(&target)) {
+        hm_buf_printf(text, "relay to %s%s", HM_ADDR_TEXT(&target), separator);
+    } else if (HM_FIND(instance->tags, instance->tags_count, tag,
+                       hm_name_is(&tag->name, HM_FILES_TAG))) {
+        hm_buf_printf(text, "static files%s", separator);
+    }
+}
+
 static void print_instance(struct hm_http_listing *listing, const struct hm_instance_view *instance,
                            struct hm_buf *text)
 {
@@ -55,6 +70,7 @@ static void print_instance(struct hm_http_listing *listing, const struct hm_inst
     (void)hm_split_read(instance->split, &split, NULL);
     hm_split_describe(&split, text);
     hm_put_u8(text, '\n');
+    describe_block(instance, text);
     hm_buf_append(text, instance->reason.data, instance->reason.size);
     print_text(&listing->printer, listing->object, text);
 }

@@ -27,6 +27,7 @@ pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module"), pytest.mark.
 # Settings of the operator that every block inherits.
 INHERITED = """types { text/html html; text/css css; application/javascript js; } default_type text/html;
     autoindex on; open_file_cache max=100; expires 1d;"""
+API = "127.0.0.1:8610"
 SCRIPT = "let text = 'compressible';\n" * 100
 
 
@@ -96,7 +97,7 @@ def machine():
         os.chmod(www, 0o755)
         cluster.dir.chmod(0o755)
         port, = free_ports(1)
-        node = cluster.add("c1", port, "control, host", "control: {bootstrap: true}\n").start()
+        node = cluster.add("c1", port, "control, host, http", f"control: {{bootstrap: true}}\nhttp: {{listen: '{API}'}}\n").start()
         until("the node is ready", node.is_healthy)
         with UnprivilegedProxy(cluster, "c1-nginx", port) as proxy:
             yield Machine(node, proxy, pathlib.Path(www))
@@ -158,6 +159,9 @@ def test_an_application_gets_deep_links_and_is_deployed_by_a_link(machine):
     (current / "index.html").unlink()
     assert machine.proxy.curl("http://127.0.0.1:8082/.hivemind/ready") == "503"
     assert "check=/.hivemind/ready" in machine.node.json("services", "app")[0]["tags"]
+    with contextlib.closing(http.client.HTTPConnection(API, timeout=DEADLINE_S)) as api:
+        api.request("GET", "/ui/services")
+        assert "static files" in api.getresponse().read().decode()
 
 
 def test_bad_arguments_name_the_correction(machine):

@@ -1,5 +1,6 @@
 #include "modules/commands/nginx/blocks/block_kinds.h"
 
+#include "core/service/files_tag.h"
 #include "modules/commands/nginx/blocks/files_block.h"
 
 #include <string.h>

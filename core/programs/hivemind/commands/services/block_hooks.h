@@ -3,12 +3,10 @@
  * which the module nginx exports as `hm_block_hooks`. Every hook prints its own errors. */
 #pragma once
 
-#include "core/service/tags.h"
+#include "core/programs/hivemind/framework/cli.h"
 
 #define HM_BLOCK_MODULE "nginx"
 
-/* Marks an instance of `--files` in reports. The tag does not make nginx read any file. */
-#define HM_FILES_TAG HM_RESERVED_TAG_PREFIX "files"
 /* The path of the health check of `--files`. */
 #define HM_BLOCK_READY_PATH "/.hivemind/ready"
 

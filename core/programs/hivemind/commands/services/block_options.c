@@ -2,6 +2,7 @@
 
 #include "core/programs/hivemind/framework/plugin_loading/module_loader.h"
 #include "core/service/check_tag.h"
+#include "core/service/files_tag.h"
 
 #include <stdio.h>
 #include <stdlib.h>
