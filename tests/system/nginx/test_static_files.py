@@ -34,8 +34,8 @@ SCRIPT = "let text = 'compressible';\n" * 100
 class Machine:
     """A host and its nginx. A stand-in for the program `nginx` leads the commands to that nginx."""
 
-    def __init__(self, node, proxy, www):
-        self.node, self.proxy, self.www = node, proxy, www
+    def __init__(self, cluster, node, proxy, www):
+        self.cluster, self.node, self.proxy, self.www = cluster, node, proxy, www
         self.program = proxy.dir / "commands/nginx"
         self.program.parent.mkdir()
         self.program.write_text(f"""#!/bin/sh
@@ -45,8 +45,8 @@ class Machine:
             """)
         self.program.chmod(0o755)
 
-    def run(self, *arguments, code=0):
-        done = hivemind(*arguments, "--socket", self.node.socket, env={"PATH": f"{self.program.parent}:{os.environ['PATH']}"})
+    def run(self, *arguments, code=0, node=None):
+        done = hivemind(*arguments, "--socket", (node or self.node).socket, env={"PATH": f"{self.program.parent}:{os.environ['PATH']}"})
         assert code is None or done.returncode == code, done
         return done
 
@@ -76,8 +76,8 @@ class Machine:
     def count_reloads(self):
         return (self.proxy.dir / "log").read_text().count("(SIGHUP) received")
 
-    def diagnose(self):
-        findings = json.loads(self.run("doctor", "--format", "json", code=None).stdout)["findings"]
+    def diagnose(self, node=None):
+        findings = json.loads(self.run("doctor", "--format", "json", code=None, node=node).stdout)["findings"]
         return [one["what"] for one in findings if one["check"] == "nginx-blocks"]
 
 
@@ -100,7 +100,7 @@ def machine():
         node = cluster.add("c1", port, "control, host, http", f"control: {{bootstrap: true}}\nhttp: {{listen: '{API}'}}\n").start()
         until("the node is ready", node.is_healthy)
         with UnprivilegedProxy(cluster, "c1-nginx", port) as proxy:
-            yield Machine(node, proxy, pathlib.Path(www))
+            yield Machine(cluster, node, proxy, pathlib.Path(www))
 
 
 def test_a_directory_is_served_by_the_rules_of_the_manual(machine):
@@ -231,6 +231,17 @@ def test_a_block_lives_as_long_as_its_instance(machine):
     machine.run("withdraw", "wiki")
     assert not is_open(8088) and machine.diagnose() == []
     machine.run("withdraw", "wiki", code=3)
+
+
+def test_another_node_of_the_machine_leaves_a_block_alone(machine):
+    root = machine.create("shop", {"index.html": "shop"})
+    machine.publish("shop", 8091, root)
+    other = machine.cluster.add("other", free_ports(1)[0], "host", f"join: ['127.0.0.1:{machine.proxy.values['join']}']\n").start()
+    until("the other node is ready", other.is_healthy)
+    assert machine.diagnose(other) == []
+    assert "of the node at" in machine.run("announce", "shop", 8091, "--files", root, code=1, node=other).stderr
+    machine.run("withdraw", "shop", code=3, node=other)
+    assert machine.block(8091).exists() and machine.get("shop") == "200 shop"
 
 
 @pytest.mark.full

@@ -187,8 +187,9 @@ static int run_withdraw(struct hm_invocation *invocation)
 {
     const struct hm_change_instance *requested =
         &((struct hm_message *)invocation->own)->change_instance;
-    bool has_blocks = hm_addr_is_none(&requested->address) &&
-                      hm_service_has_blocks(&requested->service, requested->port);
+    bool has_blocks =
+        hm_addr_is_none(&requested->address) &&
+        hm_service_has_blocks(&invocation->client, &requested->service, requested->port);
     int code = withdraw_instances(invocation, has_blocks);
     if (!has_blocks) {
         return code;
@@ -199,7 +200,7 @@ static int run_withdraw(struct hm_invocation *invocation)
                        requested->service.text);
         return code;
     }
-    return hm_service_delete_blocks(&requested->service, requested->port);
+    return hm_service_delete_blocks(&invocation->client, &requested->service, requested->port);
 }
 
 static void print_summary(const struct hm_control_reply *reply)

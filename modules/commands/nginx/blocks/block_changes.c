@@ -67,6 +67,12 @@ static bool check_owner(const struct hm_block_file *file, const struct hm_block_
                        request->service.text, file->port, file->path);
         return false;
     }
+    if (hm_block_file_is_foreign(file, &request->node->control)) {
+        hm_print_error("cannot announce %s: port %u belongs to service %s of the node at %s. "
+                       "Choose another port",
+                       request->service.text, file->port, file->service.text, file->socket);
+        return false;
+    }
     const char *option = hm_block_get_template(file->kind)->option;
     if (!hm_name_equal_nocase(&file->service, &request->service)) {
         hm_print_error("cannot announce %s: port %u belongs to service %s, which was announced "
@@ -236,18 +242,19 @@ static struct hm_block_change *begin_change(const struct hm_block_request *reque
 
 /* ---- withdraw ---- */
 
-static void select_blocks(const struct hm_name *service, uint16_t port, struct hm_block_files *out)
+static void select_blocks(const struct hm_client *node, const struct hm_name *service,
+                          uint16_t port, struct hm_block_files *out)
 {
     const struct hm_nginx_files nginx = hm_nginx_locate_files();
-    hm_block_files_list(&nginx, out);
+    hm_block_files_list(&nginx, &node->control, out);
     HM_FILTER(out->items, out->count, file,
               hm_name_equal_nocase(&file->service, service) && (port == 0 || file->port == port));
 }
 
-static bool has_blocks(const struct hm_name *service, uint16_t port)
+static bool has_blocks(const struct hm_client *node, const struct hm_name *service, uint16_t port)
 {
     HM_LOCAL(hm_block_files, files);
-    select_blocks(service, port, &files);
+    select_blocks(node, service, port, &files);
     return files.count > 0;
 }
 
@@ -285,7 +292,7 @@ static int close_ports(const struct hm_block_files *files)
     return EXIT_OK;
 }
 
-static int delete_blocks(const struct hm_name *service, uint16_t port)
+static int delete_blocks(const struct hm_client *node, const struct hm_name *service, uint16_t port)
 {
     HM_LOCAL(hm_block_files, files);
     if (geteuid() != 0) {
@@ -298,7 +305,7 @@ static int delete_blocks(const struct hm_name *service, uint16_t port)
     if (lock < 0) {
         return EXIT_FAILED;
     }
-    select_blocks(service, port, &files);
+    select_blocks(node, service, port, &files);
     size_t selected_count = files.count;
     HM_FILTER(files.items, files.count, file, delete_file(file->path));
     int code = files.count ? close_ports(&files) : EXIT_OK;

@@ -29,7 +29,7 @@ void hm_check_nginx_blocks(struct hm_doctor *doctor)
     const struct hm_instances_reply *own = &reply.instances_reply;
     const struct hm_nginx_files nginx = hm_nginx_locate_files();
     HM_LOCAL(hm_block_files, files);
-    hm_block_files_list(&nginx, &files);
+    hm_block_files_list(&nginx, &doctor->client, &files);
     HM_EACH(files.items, files.count, file) {
         if (!HM_FIND(own->instances, own->instances_count, instance, is_block_of(file, instance))) {
             hm_doctor_problem(doctor, "%s serves port %u, but service %s is not announced there",

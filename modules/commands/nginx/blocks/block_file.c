@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Begins the line "#owner SERVICE OPTION". Later releases must still read that line. */
+/* Begins the line "#owner SERVICE OPTION SOCKET". Later releases must still read that line. */
 #define OWNER_MARK   "#owner"
 #define PROBE_PREFIX "/.hivemind/block/"
 
@@ -29,6 +29,10 @@ static void read_owner(struct hm_bytes text, struct hm_block_file *out)
         if (hm_text_copy(hm_text_word(&line), option, sizeof option) &&
             hm_name_set(&out->service, (const char *)service.data, service.size)) {
             out->kind = hm_block_kind_of_option(option);
+        }
+        if (line.size) { /* the path follows one blank, and may contain blanks */
+            (void)hm_text_copy((struct hm_bytes){line.data + 1, line.size - 1}, out->socket,
+                               sizeof out->socket);
         }
         return;
     }
@@ -48,7 +52,22 @@ bool hm_block_file_read(const struct hm_nginx_files *nginx, uint16_t port,
     return true;
 }
 
-void hm_block_files_list(const struct hm_nginx_files *nginx, struct hm_block_files *out)
+bool hm_block_file_is_foreign(const struct hm_block_file *file,
+                              const struct hm_control_client *node)
+{
+    struct hm_control_client owner;
+    enum hm_status status =
+        file->socket[0] ? hm_control_connect(file->socket, &owner, nullptr) : HM_UNREACHABLE;
+    if (status != HM_OK) {
+        return status == HM_DENIED;
+    }
+    bool is_foreign = hm_control_listener_pid(&owner) != hm_control_listener_pid(node);
+    hm_control_close(&owner);
+    return is_foreign;
+}
+
+void hm_block_files_list(const struct hm_nginx_files *nginx, const struct hm_control_client *node,
+                         struct hm_block_files *out)
 {
     HM_AUTO(globfree) glob_t found = {};
     (void)glob(nginx->blocks, 0, nullptr, &found);
@@ -56,7 +75,7 @@ void hm_block_files_list(const struct hm_nginx_files *nginx, struct hm_block_fil
         struct hm_block_file file;
         uint16_t port = (uint16_t)strtoul(strrchr(*path, '-') + 1, nullptr, 10);
         if (hm_block_file_read(nginx, port, &file) && file.kind != HM_BLOCK_NONE &&
-            strcmp(file.path, *path) == 0) {
+            strcmp(file.path, *path) == 0 && !hm_block_file_is_foreign(&file, node)) {
             HM_APPEND(out->items, out->count) = file;
         }
     }
@@ -73,12 +92,14 @@ void hm_block_files_fini(struct hm_block_files *files)
 /* The block listens on all addresses, so that it survives a change of the machine's address. */
 static void write_guard(const struct hm_block_request *request, struct hm_buf *out)
 {
+    HM_AUTO_FREE char *socket = realpath(request->node->socket, nullptr);
     hm_buf_printf(out,
-                  OWNER_MARK " %s %s\n"
+                  OWNER_MARK " %s %s %s\n"
                              "# To remove this file, run `hivemind withdraw %s %u`.\n"
                              "server {\n"
                              "    listen %u;\n",
                   request->service.text, hm_block_get_template(request->kind)->option,
+                  socket && hm_utf8_is_plain(hm_bytes_of_text(socket)) ? socket : "",
                   request->service.text, request->port, request->port);
     if (access("/proc/net/if_inet6", F_OK) == 0) {
         hm_buf_printf(out, "    listen [::]:%u;\n", request->port);

@@ -11,6 +11,7 @@ struct hm_block_file {
     /* HM_BLOCK_NONE, and an empty service: the file is missing, or does not name its owner. */
     enum hm_block_kind kind;
     struct hm_name service;
+    char socket[sizeof(struct hm_client){}.socket]; /* of the service's node; empty: unknown */
 };
 
 /* All zero: empty. */
@@ -22,8 +23,14 @@ struct hm_block_files {
 /* Fills `out` for the block of `port`. Returns false if that file does not exist. */
 bool hm_block_file_read(const struct hm_nginx_files *nginx, uint16_t port,
                         struct hm_block_file *out);
-/* Appends all blocks that name their owner to `out`. */
-void hm_block_files_list(const struct hm_nginx_files *nginx, struct hm_block_files *out);
+/* Returns true if the block belongs to another running node than `node`. The block of a node that
+ * has been removed or renamed is not foreign, so that the remaining node can take or delete the
+ * block. */
+bool hm_block_file_is_foreign(const struct hm_block_file *file,
+                              const struct hm_control_client *node);
+/* Appends the blocks that name their owner, and that are not foreign to `node`, to `out`. */
+void hm_block_files_list(const struct hm_nginx_files *nginx, const struct hm_control_client *node,
+                         struct hm_block_files *out);
 void hm_block_files_fini(struct hm_block_files *files);
 
 /* Appends the content of the block's file to `text`, and a URL path to `probe_path`. That path gets

@@ -16,6 +16,8 @@ enum hm_block_kind : uint8_t {
 };
 
 struct hm_block_request {
+    /* The connection to the node that has the instance. A machine can run several nodes. */
+    const struct hm_client *node;
     enum hm_block_kind kind;
     struct hm_name service;
     uint16_t port;
@@ -27,7 +29,7 @@ struct hm_block_request {
 struct hm_block_change;
 
 struct hm_block_hooks {
-    /* Returns true if the port has no block, or a block of the same service and kind. */
+    /* Returns true if the port has no block, or a block of the same node, service and kind. */
     bool (*check_port)(const struct hm_block_request *request);
     /* Writes the block, and returns when nginx serves the block. Returns nullptr after a failure,
      * which changes nothing. Other commands wait to change blocks until `end_change`. */
@@ -35,7 +37,8 @@ struct hm_block_hooks {
     /* Frees `change`. Unless `is_kept`, first restores the previous state of the port. */
     void (*end_change)(struct hm_block_change *change, bool is_kept);
     /* Returns true if the service has a block on `port`, or on any port if `port` is 0. */
-    bool (*has_blocks)(const struct hm_name *service, uint16_t port);
+    bool (*has_blocks)(const struct hm_client *node, const struct hm_name *service, uint16_t port);
     /* Deletes those blocks, and waits until their ports are closed. Returns the exit code. */
-    int (*delete_blocks)(const struct hm_name *service, uint16_t port);
+    int (*delete_blocks)(const struct hm_client *node, const struct hm_name *service,
+                         uint16_t port);
 };

@@ -76,7 +76,8 @@ static void read_files(const struct hm_invocation *invocation, struct argp_state
 void hm_block_options_read(const struct hm_invocation *invocation, struct argp_state *state,
                            struct hm_announce *announce, struct hm_block_options *out)
 {
-    out->request = (struct hm_block_request){.service = announce->service, .port = announce->port};
+    out->request = (struct hm_block_request){
+        .node = &invocation->client, .service = announce->service, .port = announce->port};
     if (hm_invocation_option(invocation, HM_KEY_FILES)) {
         read_files(invocation, state, announce, out);
     } else if (hm_invocation_option(invocation, HM_KEY_SPA)) {
@@ -142,13 +143,15 @@ void hm_block_end_change(struct hm_block_change *change, bool is_kept)
     }
 }
 
-bool hm_service_has_blocks(const struct hm_name *service, uint16_t port)
+bool hm_service_has_blocks(const struct hm_client *node, const struct hm_name *service,
+                           uint16_t port)
 {
     const struct hm_block_hooks *hooks = find_hooks();
-    return hooks && hooks->has_blocks(service, port);
+    return hooks && hooks->has_blocks(node, service, port);
 }
 
-int hm_service_delete_blocks(const struct hm_name *service, uint16_t port)
+int hm_service_delete_blocks(const struct hm_client *node, const struct hm_name *service,
+                             uint16_t port)
 {
-    return find_hooks()->delete_blocks(service, port);
+    return find_hooks()->delete_blocks(node, service, port);
 }

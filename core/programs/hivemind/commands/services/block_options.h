@@ -38,6 +38,8 @@ void hm_block_options_read(const struct hm_invocation *invocation, struct argp_s
 void hm_block_end_change(struct hm_block_change *change, bool is_kept);
 
 /* Returns true if the service has a block on `port`, or on any port if `port` is 0. */
-[[nodiscard]] bool hm_service_has_blocks(const struct hm_name *service, uint16_t port);
+[[nodiscard]] bool hm_service_has_blocks(const struct hm_client *node,
+                                         const struct hm_name *service, uint16_t port);
 /* Deletes the blocks that hm_service_has_blocks has found. Returns the exit code. */
-[[nodiscard]] int hm_service_delete_blocks(const struct hm_name *service, uint16_t port);
+[[nodiscard]] int hm_service_delete_blocks(const struct hm_client *node,
+                                           const struct hm_name *service, uint16_t port);
