@@ -239,6 +239,7 @@ def test_removal_never_breaks_nginx():
             one.put(package(name), f"/root/{name}.deb")
         install(one, "nginx", *(f"/root/{name}.deb" for name in names))
         one.run(f"hivemind init --zone {ZONE}")
+        one.run("mkdir -m 755 /srv/docs && hivemind announce docs 8081 --files /srv/docs")  # the packages disable this block themselves
 
         def assert_refused(command, file):
             done = one.run(f"{command} 2>&1", check=False, timeout=100)
@@ -271,6 +272,7 @@ def test_removal_never_breaks_nginx():
         one.write(site, "# hivemind_status;\nmap $host $hivemind_own { default hivemind; }\n"
                         "server { listen 81; server_name hivemind; return 200 '; hivemind $hivemind_own'; }\n")
         one.run(f"apt-get purge -y {node} {http} && systemctl restart nginx", timeout=100)
+        assert "hivemind-files" not in one.run("ls /etc/nginx/conf.d").stdout
 
 
 def make_repository(directory, suffix):
