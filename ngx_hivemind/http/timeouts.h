@@ -19,7 +19,7 @@ struct ngx_http_hivemind_timeout {
 /* Sets the read and send timeouts of the request's upstream. Returns false if memory is exhausted.
  */
 bool ngx_http_hivemind_set_timeouts(ngx_http_request_t *r, ngx_msec_t read_ms, ngx_msec_t send_ms);
-/* Replaces `proxy_read_timeout` for a connection that the backend has upgraded. */
+/* Replaces `proxy_read_timeout` for an upgraded connection or an event stream. */
 void ngx_http_hivemind_set_websocket_timeout(ngx_http_request_t *r, ngx_msec_t timeout);
 
 /* For each try, call this function before TLS is selected, and the next function afterward, because

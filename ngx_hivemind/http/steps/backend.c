@@ -8,6 +8,7 @@
 #include "ngx_hivemind/http/idle_connections.h"
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/reasons.h"
+#include "ngx_hivemind/http/response_kinds.h"
 #include "ngx_hivemind/http/retries.h"
 #include "ngx_hivemind/http/service_summary.h"
 #include "ngx_hivemind/http/steps/connection_reuse.h"
@@ -135,6 +136,17 @@ static ngx_int_t get_no_peer(ngx_peer_connection_t *pc, void *data)
     return NGX_BUSY;
 }
 
+/* After an event stream has begun, no other instance can take over, so a short timeout would only
+ * cut a quiet stream. */
+static bool needs_websocket_timeout(const ngx_http_request_t *r, ngx_msec_t timeout)
+{
+    const ngx_msec_t current = r->upstream->conf->read_timeout;
+    if (r->upstream->upgrade) {
+        return timeout && timeout != current;
+    }
+    return timeout > current && ngx_http_hivemind_is_event_stream(r);
+}
+
 static void poll_active_request(struct ngx_hivemind_peer *peer)
 {
     struct ngx_http_hivemind_upstream_request *request =
@@ -145,8 +157,7 @@ static void poll_active_request(struct ngx_hivemind_peer *peer)
         return;
     }
     ngx_msec_t timeout = request->conf->websocket_timeout;
-    if (upstream->upgrade && upstream->header_sent && timeout &&
-        upstream->conf->read_timeout != timeout) {
+    if (upstream->header_sent && needs_websocket_timeout(request->r, timeout)) {
         ngx_http_hivemind_set_websocket_timeout(request->r, timeout);
     }
     if (upstream->state->header_time != (ngx_msec_t)-1) {
