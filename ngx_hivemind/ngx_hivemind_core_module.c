@@ -7,6 +7,7 @@
  * without the affected feature. */
 #include "core/io/os/process.h"
 #include "ngx_hivemind/config_reader/node_user.h"
+#include "ngx_hivemind/http/request_log.h"
 #include "ngx_hivemind/ngx_hivemind_build.h"
 #include "ngx_hivemind/process/configuration.h"
 #include "ngx_hivemind/process/control_socket.h"
@@ -75,6 +76,9 @@ static char *init_conf(ngx_cycle_t *cycle, void *data)
     if (conf->configured) {
         find_user(cycle, conf);
         ngx_hivemind_check_stream_servers(cycle);
+        if (ngx_http_hivemind_open_request_logs(cycle) != NGX_OK) {
+            return NGX_CONF_ERROR;
+        }
         if (conf->sites == NGX_CONF_UNSET && !conf->has_sites) {
             ngx_log_error(
                 NGX_LOG_WARN, cycle->log, 0,
@@ -148,6 +152,9 @@ static ngx_int_t init_module(ngx_cycle_t *cycle)
     ngx_hivemind_make_tables(cycle, conf);
     conf->local_items = ngx_hivemind_list_local_items(cycle, &conf->hiding_servers);
     ngx_hivemind_make_counts(cycle);
+    if (ngx_hivemind_counts) { /* the new configuration may have other files */
+        ngx_hivemind_counts->log_fault = HM_REQUEST_LOG_NO_FAULT;
+    }
     share_no_port(cycle);
     if (core->master) {
         report_shared_user(cycle, conf, core->user);

@@ -109,6 +109,7 @@ void ngx_hivemind_begin_try(struct ngx_hivemind_peer *peer)
     peer->generation = 0;
     peer->has_keepalive = false;
     peer->has_dead_host = false;
+    peer->was_aborted = false;
     if (watch.timer_set && watch.cancelable && peer->awaits_endpoint) {
         ngx_del_timer(&watch); /* nginx ignores a timer change of less than 0.3 s */
     }

@@ -44,17 +44,18 @@ struct ngx_hivemind_peer {
     bool needs_new_connection; /* no kept-alive connection may be reused */
     struct hm_balance_tries tries;
     bool is_in_flight;
-    bool awaits_endpoint;            /* the request is waiting for an endpoint */
-    bool has_keepalive;              /* TCP keepalive probes are enabled */
-    bool is_repeatable;              /* an unanswered GET or HEAD request that nginx may retry */
-    bool may_move;                   /* close=unresponsive applies to the attempt */
-    bool seems_hung;                 /* the endpoint has not responded to any request lately */
-    bool was_moved;                  /* close=unresponsive has ended an attempt */
-    bool has_dead_host;              /* the attempt's machine is silent, and was declared failed */
-    struct hm_name host;             /* the host of the current endpoint */
-    ngx_queue_t queue;               /* link in the in-flight list */
-    ngx_msec_t since;                /* when the request was sent to the current endpoint */
-    ngx_msec_t kept_until;           /* until then, a mark does not end the attempt */
+    bool awaits_endpoint;  /* the request is waiting for an endpoint */
+    bool has_keepalive;    /* TCP keepalive probes are enabled */
+    bool is_repeatable;    /* an unanswered GET or HEAD request that nginx may retry */
+    bool may_move;         /* close=unresponsive applies to the attempt */
+    bool seems_hung;       /* the endpoint has not responded to any request lately */
+    bool was_moved;        /* close=unresponsive has ended an attempt */
+    bool was_aborted;      /* the module has ended the attempt, which nginx sees as a timeout */
+    bool has_dead_host;    /* the attempt's machine is silent, and was declared failed */
+    struct hm_name host;   /* the host of the current endpoint */
+    ngx_queue_t queue;     /* link in the in-flight list */
+    ngx_msec_t since;      /* when the request was sent to the current endpoint */
+    ngx_msec_t kept_until; /* until then, a mark does not end the attempt */
     ngx_msec_t probes_ignored_until; /* until then, unanswered probes do not end the attempt */
     enum hm_balance_status endpoint_status; /* cached state of the current endpoint */
     uint64_t generation;                    /* table generation of `endpoint_status` */

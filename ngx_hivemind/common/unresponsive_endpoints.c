@@ -190,6 +190,7 @@ void ngx_hivemind_check_attempt(struct ngx_hivemind_peer *peer, bool is_connecte
     /* A machine that is only marked may be paused, and can still complete the request. */
     peer->has_dead_host = peer->endpoint_status > HM_BALANCE_UNRESPONSIVE &&
                           is_reported_unresponsive(peer) && is_silent(peer, connection);
+    peer->was_aborted = true;
     ngx_event_t *event = reads ? connection->read : connection->write;
     event->delayed = 0; /* otherwise nginx treats the timeout as the end of a rate limit delay */
     if (event->timer_set) {

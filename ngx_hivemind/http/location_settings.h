@@ -10,8 +10,10 @@
 #include <stdbool.h>
 
 struct ngx_http_hivemind_main_settings {
-    ngx_int_t id_index;       /* of the variable $hivemind_request_id */
-    ngx_int_t nginx_id_index; /* of $request_id */
+    ngx_int_t id_index;                           /* of the variable $hivemind_request_id */
+    ngx_int_t nginx_id_index;                     /* of $request_id */
+    struct ngx_http_hivemind_log_file *log_files; /* a list of the request logs */
+    const ngx_log_t *error_log; /* of the `http` block; nullptr: the top-level log applies */
 };
 
 /* No field is inherited, unless its comment says so. */
@@ -35,6 +37,9 @@ struct ngx_http_hivemind_location {
     /* This worker's copy of the location's proxy settings, for backends with TLS; NULL until a
      * request needs the copy. */
     ngx_http_upstream_conf_t *tls_settings;
+    /* The block has or inherits the directive `hivemind_request_log`. */
+    bool states_request_log;
+    struct ngx_http_hivemind_log_file *request_log; /* nullptr: requests are not logged */
 };
 
 /* The handlers `create_main_conf`, `create_loc_conf` and `merge_loc_conf` of the module. */

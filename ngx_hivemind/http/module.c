@@ -12,6 +12,7 @@
 #include "ngx_hivemind/http/readiness_page.h"
 #include "ngx_hivemind/http/relay_servers.h"
 #include "ngx_hivemind/http/request_id.h"
+#include "ngx_hivemind/http/request_log.h"
 #include "ngx_hivemind/http/request_steps.h"
 #include "ngx_hivemind/http/server_selection.h"
 #include "ngx_hivemind/http/status_page.h"
@@ -62,6 +63,7 @@ static ngx_int_t finish_configuration(ngx_conf_t *cf)
     ngx_http_hivemind_raise_header_buffers(cf, core);
     if (ngx_http_hivemind_create_backend_tls(cf) != NGX_OK || add_site_steps(core) != NGX_OK ||
         ngx_http_hivemind_index_request_id(cf) != NGX_OK ||
+        ngx_http_hivemind_add_request_log(cf, core) != NGX_OK ||
         ngx_http_hivemind_check_exempt_servers(cf, core) != NGX_OK ||
         ngx_http_hivemind_add_server_selection(cf, core) != NGX_OK ||
         ngx_http_hivemind_guard_servers(cf, core) != NGX_OK ||
@@ -83,6 +85,9 @@ static ngx_command_t commands[] = {
      offsetof(struct ngx_http_hivemind_location, implicit_default), NULL},
     {ngx_string("hivemind_site_rules"), NGX_HTTP_SRV_CONF | NGX_CONF_FLAG, ngx_conf_set_flag_slot,
      NGX_HTTP_LOC_CONF_OFFSET, offsetof(struct ngx_http_hivemind_location, site_rules), NULL},
+    {ngx_string("hivemind_request_log"),
+     NGX_HTTP_MAIN_CONF | NGX_HTTP_SRV_CONF | NGX_HTTP_LOC_CONF | NGX_CONF_TAKE1,
+     ngx_http_hivemind_set_request_log, NGX_HTTP_LOC_CONF_OFFSET, 0, NULL},
     ngx_null_command,
 };
 

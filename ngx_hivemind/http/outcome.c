@@ -282,15 +282,28 @@ bool ngx_http_hivemind_begin_outcome(ngx_http_request_t *r,
     return true;
 }
 
+static bool has_timed_out(const struct ngx_hivemind_peer *peer)
+{
+    const ngx_connection_t *connection = peer->pc->connection;
+    return connection && !peer->was_aborted &&
+           (connection->read->timedout || connection->write->timedout);
+}
+
 void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,
                                       const ngx_http_upstream_t *upstream, bool has_failed)
 {
     const ngx_http_upstream_state_t *state = upstream->state;
     ngx_msec_t since = outcome->peer->since;
     outcome->was_tried = true;
+    outcome->attempt_count++;
+    outcome->instance = *upstream->peer.name;
+    outcome->has_response = state->header_time != (ngx_msec_t)-1;
     outcome->was_connected = state->connect_time != (ngx_msec_t)-1;
     outcome->has_error_status = is_error_response(outcome, upstream);
     outcome->reason = has_failed ? NGX_HIVEMIND_INSTANCES_FAILED : NGX_HIVEMIND_NO_REASON;
+    if (has_failed && outcome->was_connected && has_timed_out(outcome->peer)) {
+        outcome->reason = NGX_HIVEMIND_TIMEOUT;
+    }
     if (outcome->lacks_status_line) {
         outcome->reason = NGX_HIVEMIND_NO_STATUS_LINE;
         outcome->lacks_status_line = false;

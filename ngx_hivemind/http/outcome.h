@@ -17,6 +17,7 @@ struct ngx_http_hivemind_outcome {
     bool is_preview;        /* a variable has selected a tag */
     bool was_connected;     /* the last attempt has established its connection */
     bool was_tried;         /* an attempt to reach an instance has ended */
+    bool has_response;      /* the last attempt has received the headers of a response */
     bool has_error_status;  /* the last attempt returned a 5xx status, or no verdict */
     bool has_hidden_error;  /* the last attempt failed although no HTTP status shows that */
     bool lacks_status_line; /* the attempt in flight has received bytes that are not HTTP */
@@ -27,6 +28,8 @@ struct ngx_http_hivemind_outcome {
     unsigned uri_changes; /* of `r` at the start; `error_page` lowers the request's counter */
     ngx_str_t message;    /* unescaped text for the error page; may be empty */
     ngx_buf_t *page;      /* the error page, until it is sent (error_page.c) */
+    ngx_str_t instance;   /* the address of the last attempt; empty if there was none */
+    unsigned attempt_count;
     ngx_msec_t started_at;
     ngx_msec_t
         first_byte_ms; /* from `started_at` to the last attempt's first byte, or to its end */

@@ -18,6 +18,7 @@ static const struct {
     [NGX_HIVEMIND_SPLIT_EXCLUDES] = {"split_excludes", NGX_HTTP_BAD_GATEWAY},
     [NGX_HIVEMIND_UNKNOWN_TAG] = {"unknown_tag", NGX_HTTP_BAD_GATEWAY},
     [NGX_HIVEMIND_INSTANCES_FAILED] = {"instances_failed", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_TIMEOUT] = {"timeout", NGX_HTTP_GATEWAY_TIME_OUT},
     [NGX_HIVEMIND_NO_STATUS_LINE] = {"no_status_line", NGX_HTTP_BAD_GATEWAY},
     [NGX_HIVEMIND_SERVICE_ALLOWLIST] = {"service_allowlist", NGX_HTTP_BAD_GATEWAY},
     [NGX_HIVEMIND_GUARDED_UPSTREAM] = {"guarded_upstream", NGX_HTTP_BAD_GATEWAY},

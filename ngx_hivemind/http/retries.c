@@ -86,6 +86,17 @@ static bool is_stale(const ngx_peer_connection_t *pc,
            !connection->write->timedout && request->upstream->state->bytes_received == 0;
 }
 
+static void log_timeout(const struct ngx_http_hivemind_upstream_request *request)
+{
+    const struct ngx_hivemind_peer *peer = &request->peer;
+    ngx_log_error(NGX_LOG_ERR, peer->pool->log, 0,
+                  "hivemind: instance %V of service \"%s\" did not respond in time. If the "
+                  "application needs longer, raise %s",
+                  peer->pc->name, peer->target.service.text,
+                  peer->conf->by_vhost ? "`timeout` in the site file"
+                                       : "the location's timeouts, such as `proxy_read_timeout`");
+}
+
 void ngx_http_hivemind_free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
 {
     struct ngx_http_hivemind_upstream_request *request = data;
@@ -100,6 +111,9 @@ void ngx_http_hivemind_free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint
         ngx_http_hivemind_reclaim_connection(pc, request);
     }
     ngx_http_hivemind_record_attempt(&request->outcome, request->upstream, state & NGX_PEER_FAILED);
+    if (request->outcome.reason == NGX_HIVEMIND_TIMEOUT && !request->outcome.has_verdict) {
+        log_timeout(request); /* the key does not apply to the check of a login */
+    }
     if (state && request->set_cookie) { /* the client will not get this endpoint's response */
         request->set_cookie->hash = 0;
     }

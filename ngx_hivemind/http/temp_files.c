@@ -4,19 +4,23 @@
 
 #include <hivemind/base.h>
 
-#include <sys/statvfs.h>
+/* A larger reserve would refuse ordinary uploads on a server that is merely tight. */
+off_t ngx_http_hivemind_count_spare_bytes(const struct statvfs *disk)
+{
+    if (disk->f_blocks == 0) {
+        return NGX_MAX_OFF_T_VALUE; /* the file system reports no size */
+    }
+    const off_t total = (off_t)disk->f_blocks * (off_t)disk->f_frsize;
+    const off_t reserve = ngx_min((off_t)HM_DISK_RESERVE_BYTES, total / 4);
+    return (off_t)disk->f_bavail * (off_t)disk->f_frsize - reserve;
+}
 
-/* Returns how many more bytes the files in this directory may take, which is negative within the
- * reserve. A larger reserve would refuse ordinary uploads on a server that is merely tight. */
 static off_t measure_spare_bytes(const ngx_path_t *directory)
 {
     struct statvfs disk;
-    if (statvfs((const char *)directory->name.data, &disk) != 0 || disk.f_blocks == 0) {
-        return NGX_MAX_OFF_T_VALUE; /* the file system reports no size */
-    }
-    const off_t total = (off_t)disk.f_blocks * (off_t)disk.f_frsize;
-    const off_t reserve = ngx_min((off_t)HM_DISK_RESERVE_BYTES, total / 4);
-    return (off_t)disk.f_bavail * (off_t)disk.f_frsize - reserve;
+    return statvfs((const char *)directory->name.data, &disk) == 0
+               ? ngx_http_hivemind_count_spare_bytes(&disk)
+               : NGX_MAX_OFF_T_VALUE;
 }
 
 /* ---- requests ---- */

@@ -6,6 +6,8 @@
 #include <ngx_core.h>
 #include <ngx_http.h>
 
+#include <sys/statvfs.h>
+
 #pragma GCC visibility push(hidden)
 
 /* A file may always have this size. The disk is measured before each further step. */
@@ -16,6 +18,10 @@ struct ngx_http_hivemind_disk_room {
     off_t spare_bytes; /* above the reserve; may be negative */
     off_t expires_at;  /* a length of the response, in bytes */
 };
+
+/* Returns how many more bytes nginx's files may take on this disk, which is negative within the
+ * reserve. */
+off_t ngx_http_hivemind_count_spare_bytes(const struct statvfs *disk);
 
 /* Returns false, and logs an error, if the rest of the request's body does not fit on the disk.
  * `size` is the declared length in bytes, or else the length so far. Call before nginx saves each

@@ -333,6 +333,12 @@ static void on_status(struct hm_module_ctx *ctx)
     } else {
         hm_module_status_field(ctx, "nginx.table", "up to date");
     }
+    const enum hm_request_log_fault fault =
+        only->counts ? only->counts->log_fault : HM_REQUEST_LOG_NO_FAULT;
+    if (fault && fault < HM_REQUEST_LOG_FAULT_COUNT) {
+        hm_module_status_field(ctx, HM_REQUEST_LOG_STATUS_FIELD, "%s",
+                               hm_request_log_faults[fault].code);
+    }
     struct hm_name host = hm_route_builder_refused(&only->builder);
     if (host.size) {
         hm_module_status_field(

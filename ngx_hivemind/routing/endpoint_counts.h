@@ -4,6 +4,7 @@
 
 #include "core/base/location.h"
 #include "core/wire/metrics_text.h"
+#include "ngx_hivemind/protocol/request_log.h"
 #include "ngx_hivemind/routing/counter_table.h"
 #include "ngx_hivemind/routing/notice_slots.h"
 #include "ngx_hivemind/routing/page_times.h"
@@ -20,6 +21,9 @@ struct hm_endpoint_counts {
     uint64_t times[HM_RESPONSE_TIME_STEPS + 1];
     uint64_t time_ms;
     uint64_t wait_count; /* requests that had to wait for an endpoint */
+    /* The last write of the request log with the number `faulty_log` had this result. */
+    enum hm_request_log_fault log_fault;
+    uint8_t faulty_log;
     /* Router inputs, which the node publishes every second while workers request them. */
     bool wants_location, wants_delays;
     bool is_located;

@@ -9,6 +9,7 @@ static const struct hm_doctor_check checks[] = {
     {"nginx-process", hm_check_nginx_running, .runs_before = "resolver"},
     {"nginx-restart", hm_check_nginx_loaded, .runs_before = "resolver"},
     {"nginx-connections", hm_check_nginx_connections, .runs_before = "resolver"},
+    {"nginx-request-log", hm_check_nginx_request_log, .runs_before = "resolver"},
     {"nginx-files", hm_check_nginx_files, .runs_before = "resolver"},
     {"nginx-blocks", hm_check_nginx_blocks, .runs_before = "resolver"},
     {"nginx-logins", hm_check_nginx_logins, .runs_before = "resolver"},

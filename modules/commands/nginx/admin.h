@@ -10,6 +10,7 @@ hm_doctor_run hm_check_nginx_configuration;
 hm_doctor_run hm_check_nginx_running;
 hm_doctor_run hm_check_nginx_loaded;
 hm_doctor_run hm_check_nginx_connections;
+hm_doctor_run hm_check_nginx_request_log;
 hm_doctor_run hm_check_nginx_files;
 hm_doctor_run hm_check_nginx_blocks;
 hm_doctor_run hm_check_nginx_logins;

@@ -18,6 +18,7 @@ module = {
     'nginx_checks.c',
     'nginx_step.c',
     'proxy_check.c',
+    'request_log_check.c',
     'site_reader.c',
     'worker_usage.c',
   ),

@@ -306,13 +306,13 @@ def test_caddy_and_traefik_guide_works_as_written():
         for port in 8081, 8082:
             assert fetch(host, "example.com", port)[0] == 403, "a client must not bypass the proxy"
 
-        for section, file in ("Compress responses", "hivemind.d/compression.conf"), ("Log the host name", "conf.d/sites-log.conf"):
+        for section, file in ("Compress responses", "hivemind.d/compression.conf"), ("Log the host name", "conf.d/request-log.conf"):
             with Recipe("customize-nginx", section) as directives:
                 host.write(f"/etc/nginx/{file}", directives.next("nginx"))
         assert "Content-Encoding" not in request("/static/css/site.css", "--compressed")
         host.run("nginx -t && systemctl reload nginx")
         until("style sheets are compressed", lambda: "Content-Encoding: gzip" in request("/static/css/site.css", "--compressed"))
-        until("the log has the host name", lambda: "example.com 127.0.0.1 " in host.read("/var/log/nginx/sites.log").replace("::1", "127.0.0.1"))
+        until("the log has the host name", lambda: '"site":"example.com"' in host.read("/var/log/nginx/hivemind-requests.log"))
 
         host.write("/etc/nginx/conf.d/whoami.conf", "server { listen 8083; hivemind_site_rules off; return 200 user=$http_remote_user; }")
         host.run("systemctl reload nginx && hivemind announce whoami 8083 && hivemind site apply -",

@@ -3,6 +3,7 @@
 import contextlib
 import http.client
 import http.server
+import os
 import re
 
 import pytest
@@ -10,7 +11,7 @@ from cluster import DEADLINE_S, free_ports
 from site_cluster import start_application
 from traffic_cluster import TrafficCluster
 
-pytestmark = [pytest.mark.plain, pytest.mark.sanitized_nginx, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
+pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
 
 SHOP = "shop.example"
 SERVERS = """access_log off;
@@ -42,7 +43,8 @@ class Echo(http.server.BaseHTTPRequestHandler):
 @pytest.fixture(name="ports", scope="module")
 def start_proxy():
     ports = dict(zip(("own", "variable", "exempt"), free_ports(3)))
-    with TrafficCluster() as cluster:
+    with pytest.MonkeyPatch.context() as patch, TrafficCluster() as cluster:
+        patch.setenv("PATH", os.environ["PATH"] + ":/usr/sbin")
         proxy = cluster.add_proxy("n1", SERVERS.format(**ports))
         cluster.run("announce", "shop", start_application("shop", handler=Echo), "--vhost", SHOP)
         yield {"sites": proxy.port, "unrelated": proxy.good, **ports}

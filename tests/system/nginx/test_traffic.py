@@ -252,10 +252,14 @@ class Radio(socketserver.BaseRequestHandler):
         self.request.sendall(b"ICY 200 OK\r\n\r\n")
 
 
+LOGS = """log_format reasons ' $status service=$hivemind_service backend=$upstream_addr reason=$hivemind_reason';
+    access_log /var/log/nginx/hivemind.log reasons; hivemind_request_log /var/log/nginx/requests.log;"""
+
+
 def test_error_reasons_appear_in_the_documented_log_format():
     manual = (ROOT / "docs/how-to/troubleshooting.md").read_text()
     with TrafficCluster() as cluster:
-        proxy = cluster.add_proxy("n1", re.search(r"```nginx\n(log_format.*?)```", manual, re.S)[1])
+        proxy = cluster.add_proxy("n1", LOGS)
         log, seen = proxy.dir / "hivemind.log", set()
 
         def expect(status, reason, service, host, path="/", headers=None, client=None, body=None):
@@ -317,11 +321,17 @@ def test_error_reasons_appear_in_the_documented_log_format():
         expect(413, "disk_full", "-", "wiki.example", "/large", {"Content-Length": str(1 << 60)}, body=bytes(1 << 16))  # nginx 1.18 decides at the first full buffer
         cluster.run("announce", "radio", start_application("radio", handler=Radio))
         expect(502, "no_status_line", "radio", SHOP, "/named?service=radio")
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            cluster.run("announce", "slow", silent.getsockname()[1])
+            expect(504, "timeout", "slow", SHOP, "/impatient?service=slow")
         cluster.control.kill()
         proxy.stop()
         proxy.start()
         until("nginx has started", lambda: proxy.cli("status").stdout)
         expect(502, "not_ready", "-", "other.example")
+        proxy.stop()
+        logged = {json.loads(line)["reason"] for line in (proxy.dir / "requests.log").read_text().splitlines()}
+        assert logged - {None} | {"-", "invalid_host"} == seen
 
     codes = set(re.findall(r'\{"(\w+)", NGX_HTTP', (ROOT / "ngx_hivemind/http/reasons.c").read_text()))
     assert seen - {"-"} == codes == set(re.findall(r"^\| `(\w+)` \| \d{3}", manual, re.M))

@@ -30,6 +30,7 @@ http {
         listen 127.0.0.2:%(http)d proxy_protocol;
         location / { if ($hivemind_vhost = "") { return 404; } proxy_pass http://sites; }
         location /named { proxy_pass http://named; }
+        location /impatient { proxy_read_timeout 100ms; proxy_pass http://named; }
         location /by-name { proxy_pass http://by_name; }
         location /absent { error_page 502 = /sorry; proxy_pass http://absent; }
         location /grpc { grpc_pass sites; }

@@ -24,12 +24,20 @@ function makePathDetails(site, path) {
         make("ul", {class: "instances"}, ...listed.map(one => makeInstanceRow({...one, state: stateOf(one.severity)}, "member")), ...makeOmittedRows(omitted)));
 }
 
+/* The log has personal data, so it stays on the nginx machines. A wildcard matches by its suffix. */
+function makeLogSearch(site) {
+    const pattern = site.name.startsWith("*") ? `${site.name.slice(1)}","method"` : `"site":"${site.name}"`;
+    return make("div", {id: "site-log"}, make("h3", {}, "Latest requests"),
+        command(`grep -F ${shellWord(pattern)} /var/log/nginx/hivemind-requests.log | tail`, "an nginx machine"));
+}
+
 function makeSiteDetails(site) {
     const address = `${site.certificate?.state === "valid" ? "https" : "http"}://${site.name}/`;
     return [makeFacts({State: makeState(site), Certificate: makeCertificate(site.certificate), Address: /^[\w.-]+$/.test(site.name) && make("a", {href: address}, address)}),
         make("div", {class: "columns"},
             make("div", {}, make("h3", {}, "Paths and instances"), make("ul", {id: "site-paths"}, ...site.paths.map(path => makePathDetails(site, path))), ...makeAccessNotes(site)),
-            make("div", {id: "site-rules"}, make("h3", {}, "Rules"), makeRules(site.rules)))];
+            make("div", {id: "site-rules"}, make("h3", {}, "Rules"), makeRules(site.rules))),
+        makeLogSearch(site)];
 }
 
 function showSitePanel() {

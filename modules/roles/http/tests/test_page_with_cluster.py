@@ -124,6 +124,7 @@ def test_the_panel_of_a_site_has_its_rules_and_instances(shop, browser):
     rules = " ".join(browser.text("#site-rules").split())
     for rule in "redirects basket.demo.test", "X-Frame-Options DENY", "max_body_size 2M", "timeout 90s", "redirect /new":
         assert rule in rules, rules
+    assert """grep -F '"site":"cart.demo.test"' /var/log/nginx/hivemind-requests.log""" in browser.text("#site-log")
     browser.resize(390, 800)
     assert browser.run("document.documentElement.scrollWidth") <= 390
     assert not [url for url in browser.requests if url.endswith(("/store", "/vip"))], "the cluster lacks these roles"
