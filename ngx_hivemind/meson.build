@@ -34,6 +34,7 @@ nginx_http_names = nginx_both_names + [
   'http/readiness_page.c',
   'http/reasons.c',
   'http/relay_servers.c',
+  'http/request_clients.c',
   'http/request_id.c',
   'http/request_id_filter.c',
   'http/request_log.c',

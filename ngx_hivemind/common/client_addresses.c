@@ -17,10 +17,11 @@ static bool is_gateway(const struct hm_addr *addr)
     return hm_gateways_contain(&gateways, addr);
 }
 
-bool ngx_hivemind_allows_client(const ngx_connection_t *c, struct ngx_hivemind_allowlists lists,
+bool ngx_hivemind_allows_client(const ngx_connection_t *c, const void *context,
                                 struct hm_bytes client)
 {
     static struct hm_parsed_allowlists cache;
+    const struct ngx_hivemind_allowlists lists = *(const struct ngx_hivemind_allowlists *)context;
     struct hm_addr addr = {0};
     bool is_addr = hm_forwarded_parse_address(client, &addr);
     if (is_addr && hm_site_allows(&cache, lists.site, lists.route, &addr, is_gateway(&addr))) {
@@ -47,22 +48,24 @@ bool ngx_hivemind_allows_client(const ngx_connection_t *c, struct ngx_hivemind_a
     return false;
 }
 
-bool ngx_hivemind_allows_all(const ngx_connection_t *c, struct ngx_hivemind_allowlists lists,
-                             ngx_str_t list)
+bool ngx_hivemind_test_list(const ngx_connection_t *c, ngx_str_t list,
+                            ngx_hivemind_client_test *test, const void *context)
 {
     struct hm_bytes rest = {list.data, list.len}, client;
     while ((client = hm_forwarded_next_item(&rest)).size) {
-        if (!ngx_hivemind_allows_client(c, lists, client)) {
+        if (!test(c, context, client)) {
             return false;
         }
     }
     return true;
 }
 
-bool ngx_hivemind_admits_connection(const ngx_connection_t *c, struct ngx_hivemind_allowlists lists)
+bool ngx_hivemind_test_connection(const ngx_connection_t *c, ngx_hivemind_client_test *test,
+                                  const void *context)
 {
-    bool is_local = c->sockaddr->sa_family == AF_UNIX;
-    return ngx_hivemind_allows_all(c, lists,
-                                   is_local ? (ngx_str_t)ngx_string("::1") : c->addr_text) &&
-           (!c->proxy_protocol || ngx_hivemind_allows_all(c, lists, c->proxy_protocol->src_addr));
+    const ngx_str_t peer =
+        c->sockaddr->sa_family == AF_UNIX ? (ngx_str_t)ngx_string("::1") : c->addr_text;
+    return ngx_hivemind_test_list(c, peer, test, context) &&
+           (!c->proxy_protocol ||
+            ngx_hivemind_test_list(c, c->proxy_protocol->src_addr, test, context));
 }

@@ -1,4 +1,4 @@
-/* Compares the addresses of a client with allowlists. Each function logs a refusal. Only
+/* Tests the addresses of a client, as for allowlists, whose test logs a refusal. Only
  * ngx_hivemind.so has this code. */
 #pragma once
 
@@ -17,15 +17,19 @@ struct ngx_hivemind_allowlists {
     bool is_by_suffix; /* `route` covers the path only because of the path's suffix */
 };
 
-/* Returns true if `client` is an address that the lists allow. */
-bool ngx_hivemind_allows_client(const ngx_connection_t *c, struct ngx_hivemind_allowlists lists,
-                                struct hm_bytes client);
-/* Returns true if the lists allow every address in a comma-separated list. */
-bool ngx_hivemind_allows_all(const ngx_connection_t *c, struct ngx_hivemind_allowlists lists,
-                             ngx_str_t list);
-/* Returns true if the lists allow both the peer and the PROXY protocol's source address. A Unix
+/* Returns true if one client passes. `client` is untrusted text, which need not be an address. */
+typedef bool ngx_hivemind_client_test(const ngx_connection_t *c, const void *context,
+                                      struct hm_bytes client);
+
+/* Passes an address that the lists allow. The context is a struct ngx_hivemind_allowlists. */
+ngx_hivemind_client_test ngx_hivemind_allows_client;
+
+/* Returns true if every client in a comma-separated list passes the test. */
+bool ngx_hivemind_test_list(const ngx_connection_t *c, ngx_str_t list,
+                            ngx_hivemind_client_test *test, const void *context);
+/* Returns true if both the peer and the PROXY protocol's source address pass the test. A Unix
  * socket is treated as loopback. */
-bool ngx_hivemind_admits_connection(const ngx_connection_t *c,
-                                    struct ngx_hivemind_allowlists lists);
+bool ngx_hivemind_test_connection(const ngx_connection_t *c, ngx_hivemind_client_test *test,
+                                  const void *context);
 
 #pragma GCC visibility pop

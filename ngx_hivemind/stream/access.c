@@ -9,5 +9,6 @@ bool ngx_hivemind_may_connect(const ngx_connection_t *c, const struct hm_balance
     const struct hm_site *site = ngx_hivemind_find_target_site(target, name);
     return site && !hm_site_options_login(&site->declaration.options) &&
            (!site->is_closed ||
-            ngx_hivemind_admits_connection(c, (struct ngx_hivemind_allowlists){.site = site}));
+            ngx_hivemind_test_connection(c, ngx_hivemind_allows_client,
+                                         &(struct ngx_hivemind_allowlists){.site = site}));
 }

@@ -2,48 +2,15 @@
 
 #include "ngx_hivemind/common/client_addresses.h"
 #include "ngx_hivemind/http/cache_bypass.h"
-#include "ngx_hivemind/http/identity_headers.h"
 #include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/reasons.h"
+#include "ngx_hivemind/http/request_clients.h"
 #include "ngx_hivemind/http/steps/shared_caches.h"
-#include "ngx_hivemind/routing/forwarded_headers.h"
 
-/* Returns true if the lists allow every client that a request header names. */
-static bool allows_header(const ngx_connection_t *c, struct ngx_hivemind_allowlists lists,
-                          const ngx_table_elt_t *header)
-{
-    struct hm_bytes key = {header->lowcase_key, header->lowcase_key ? header->key.len : 0};
-    if (key.size == 0 || (key.data[0] != 'x' && key.data[0] != 'f')) {
-        return true; /* spares most headers the comparisons */
-    }
-    if (hm_text_is(key, "x-forwarded-for") || hm_text_is(key, "x-real-ip")) {
-        return ngx_hivemind_allows_all(c, lists, header->value);
-    }
-    if (!hm_text_is(key, "forwarded")) {
-        return true;
-    }
-    struct hm_bytes rest = {header->value.data, header->value.len}, client;
-    while (hm_forwarded_next_parameter(&rest, "for", &client)) {
-        if (!ngx_hivemind_allows_client(c, lists, client)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Returns true if the lists allow the peer and every client in the forwarding headers. A forged
- * header can only deny access. */
 static bool admits_client(ngx_http_request_t *r, struct ngx_hivemind_allowlists lists)
 {
-    bool admitted =
-        !ngx_http_hivemind_lacks_headers(r) && ngx_hivemind_admits_connection(r->connection, lists);
-    for (const ngx_list_part_t *part = ngx_http_hivemind_client_headers(r); part;
-         part = part->next) {
-        HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
-            admitted = admitted && allows_header(r->connection, lists, header);
-        }
-    }
-    return admitted;
+    return !ngx_http_hivemind_lacks_headers(r) &&
+           ngx_http_hivemind_test_clients(r, ngx_hivemind_allows_client, &lists);
 }
 
 bool ngx_http_hivemind_is_on_allowlist(ngx_http_request_t *r, struct hm_bytes allow)
