@@ -51,6 +51,7 @@ nginx_http_names = nginx_both_names + [
   'http/steps/allowlist.c',
   'http/steps/backend.c',
   'http/steps/connection_reuse.c',
+  'http/steps/denylist.c',
   'http/steps/forwarding_headers.c',
   'http/steps/guards.c',
   'http/steps/host_syntax.c',

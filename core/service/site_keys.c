@@ -1,5 +1,6 @@
 #include "core/service/site_keys.h"
 
+#include "core/conf/networks.h"
 #include "core/service/site_settings.h"
 
 #include <ctype.h>
@@ -370,6 +371,38 @@ static struct hm_key_error check_timeout(const struct hm_site_declaration *,
     if (timeout_ms &&
         (timeout_ms < HM_SITE_TIMEOUT_MS_MIN || timeout_ms > HM_SITE_TIMEOUT_MS_MAX)) {
         return (struct hm_key_error){"expected a duration from 2s to 1d"};
+    }
+    return (struct hm_key_error){};
+}
+
+/* ---- deny ---- */
+
+static constexpr uint32_t DENIED_NETWORKS_MAX = 64;
+
+static struct hm_key_error check_deny(const struct hm_site_declaration *site,
+                                      const struct hm_site_options *options)
+{
+    struct hm_bytes rest = options->deny;
+    if (rest.size && !hm_text_is(site->allow, HM_ALLOW_ANY)) {
+        return (struct hm_key_error){
+            "a denylist requires `allow: any`: remove the networks from `allow` instead"};
+    }
+    for (uint32_t i = 0; rest.size; i++) {
+        const struct hm_bytes item = hm_networks_take_item(&rest);
+        if (i == DENIED_NETWORKS_MAX) {
+            return (struct hm_key_error){
+                "a site can deny at most 64 networks: combine addresses into CIDR prefixes", i};
+        }
+        if (hm_text_is(item, "private")) {
+            return (struct hm_key_error){
+                "`private` would also deny your own proxies: list addresses or CIDR prefixes", i};
+        }
+        const bool has_trailing_comma = rest.size == 0 && rest.data[-1] == ',';
+        if (has_trailing_comma || hm_networks_find(item, nullptr) == HM_MATCH_INVALID_LIST) {
+            return (struct hm_key_error){"expected an address, or a CIDR prefix with all host bits "
+                                         "zero, such as 203.0.113.0/24",
+                                         i};
+        }
     }
     return (struct hm_key_error){};
 }

@@ -20,6 +20,7 @@ struct hm_site_options {
     bool states_body_size;
     uint64_t body_bytes_max; /* 0: unlimited */
     uint32_t timeout_ms;     /* 0: not stated */
+    struct hm_bytes deny;    /* comma-separated networks */
 };
 
 struct hm_declared_route {

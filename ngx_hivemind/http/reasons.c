@@ -9,6 +9,7 @@ static const struct {
     [NGX_HIVEMIND_INVALID_HOST] = {"invalid_host", NGX_HTTP_BAD_REQUEST},
     [NGX_HIVEMIND_TOO_MANY_HOSTS] = {"too_many_hosts", NGX_HTTP_BAD_REQUEST},
     [NGX_HIVEMIND_SITE_ALLOWLIST] = {"site_allowlist", NGX_HTTP_FORBIDDEN},
+    [NGX_HIVEMIND_SITE_DENYLIST] = {"site_denylist", NGX_HTTP_FORBIDDEN},
     [NGX_HIVEMIND_ROUTE_ALLOWLIST] = {"route_allowlist", NGX_HTTP_FORBIDDEN},
     [NGX_HIVEMIND_ROUTE_SUFFIX] = {"route_suffix", NGX_HTTP_FORBIDDEN},
     [NGX_HIVEMIND_GUARDED_NAME] = {"guarded_name", NGX_HTTP_FORBIDDEN},

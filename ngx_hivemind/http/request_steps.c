@@ -12,6 +12,7 @@
 #include "ngx_hivemind/http/steps/allowlist.h"
 #include "ngx_hivemind/http/steps/backend.h"
 #include "ngx_hivemind/http/steps/connection_reuse.h"
+#include "ngx_hivemind/http/steps/denylist.h"
 #include "ngx_hivemind/http/steps/forwarding_headers.h"
 #include "ngx_hivemind/http/steps/guards.h"
 #include "ngx_hivemind/http/steps/host_syntax.h"
@@ -44,6 +45,7 @@ static ngx_http_hivemind_site_step check_access;
  * that the request names, and again for the site or service of each chosen instance
  * (target_access.c). TCP and UDP have no steps: their rules are in stream/access.c. */
 static ngx_http_hivemind_site_step *const access_steps[] = {
+    ngx_http_hivemind_check_denylist,  /* denylist.c: `deny` */
     ngx_http_hivemind_check_allowlist, /* allowlist.c: `allow` of the site */
     ngx_http_hivemind_check_path, /* path.c: the spellings of the path, and `allow` of its routes */
     ngx_http_hivemind_check_suffix,          /* suffix.c: `allow` of /admin, for /admin.json */

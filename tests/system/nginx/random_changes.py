@@ -46,6 +46,8 @@ def choose_routes(dice):
 
 def choose_sites(dice):
     access = choose_keys(dice, allow=["127.0.0.0/8"], login=LOGIN, redirects=[f"www.wiki.{ZONE}"])
+    if "allow" not in access:
+        access.update(choose_keys(dice, deny=[f"198.51.100.{number}" for number in range(8)]))
     sites = [site(f"wiki.{ZONE}", dice.choice(["wiki", "wiki", "docs"]), *choose_routes(dice), **choose_options(dice), **access)]
     for name in "tls", "flaky", "cached", "own":
         if dice.chance(0.6):

@@ -290,6 +290,8 @@ def test_error_reasons_appear_in_the_documented_log_format():
             seen.add("invalid_host")
         expect(400, "too_many_hosts", "-", SHOP, "/", {"X-Forwarded-Host": ",".join(["other.example"] * 17)})
         expect(403, "site_allowlist", "-", "admin.example")
+        apply(cluster.control, site("denied.example", "denied", deny=["127.0.0.0/8"]))
+        expect(403, "site_denylist", "-", "denied.example")
         expect(403, "route_allowlist", "-", SHOP, "/admin")
         expect(403, "route_suffix", "-", SHOP, "/admin.json")
         cluster.run("announce", "photos", proxy.good, "--vhost", "photos.home.arpa")

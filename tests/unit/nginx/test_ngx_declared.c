@@ -293,3 +293,22 @@ TEST(an_unknown_key_in_the_rules_denies_the_site)
         assert_true(site.is_closed);
     }
 }
+
+TEST(a_denylist_reaches_the_workers_only_from_level_13)
+{
+    for (uint32_t level = HM_FEATURE_2_1; level <= HM_FEATURE_3_0; level++) {
+        HM_LOCAL(proxy, proxy);
+        proxy.world.feature = level;
+        struct world *world = start_proxy(&proxy);
+        struct hm_site_change change = declaration_of(world, SHOP, "shop", "any");
+        change.site.options.deny = hm_bytes_of_text("203.0.113.7");
+        if (level == HM_FEATURE_2_1) {
+            assert_int_equal(change_site(world, change), HM_SITE_REFUSAL_FEATURE);
+            continue;
+        }
+        assert_int_equal(change_site(world, change), 0);
+        assert_false(is_closed(&proxy, HM_ROUTE_VHOST, SHOP));
+        assert_true(hm_text_is(proxy.site.declaration.options.deny, "203.0.113.7"));
+        assert_string_equal(proxy.site.rules, "\ndeclared\nheader=\nkey=deny 203.0.113.7");
+    }
+}

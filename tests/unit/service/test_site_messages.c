@@ -93,3 +93,26 @@ TEST(neither_a_command_nor_a_listing_loses_an_unknown_key)
     assert_int_equal(hm_sites_page_decode(hm_buf_view(&page), &arena, &(struct hm_sites_page){}),
                      HM_WRONG_FEATURE);
 }
+
+TEST(a_denylist_needs_a_public_site_and_at_most_64_networks)
+{
+    HM_LOCAL(hm_buf, list);
+    struct hm_site_value value = VALUE("deny", "203.0.113.7,");
+    struct hm_keyed_site site = make_site(&value, 1);
+    assert_false(is_valid_record(site));
+    for (unsigned count = 1; count <= 65; count++) {
+        hm_buf_printf(&list, "%s203.0.113.%u", count > 1 ? "," : "", count);
+        value.text = hm_buf_view(&list);
+        assert_int_equal(is_valid_record(site), count <= 64);
+    }
+    value.text = hm_bytes_of_text("203.0.113.7");
+    site.allow = hm_bytes_of_text("private");
+    assert_false(is_valid_record(site));
+
+    struct hm_keyed_route route = {hm_bytes_of_text("/a"), hm_name_of("api"), .omits_allow = true,
+                                   .values = {&value, 1}};
+    site = make_site(nullptr, 0);
+    site.routes = &route;
+    site.routes_count = 1;
+    assert_false(is_valid_record(site));
+}
