@@ -6,6 +6,7 @@
 
 #include "core/conf/networks.h"
 #include "core/io/os/interface_addresses.h"
+#include "core/service/relay_tag.h"
 #include "core/service/site_selection.h"
 #include "modules/commands/nginx/site_reader.h"
 #include "ngx_hivemind/protocol/requests.h"
@@ -131,8 +132,10 @@ static void check_backend(struct hm_doctor *doctor, const struct hm_instance_vie
                           const char *protection, const struct hm_link_addr *links,
                           size_t link_count)
 {
+    const uint16_t port =
+        hm_tags_application_address(instance->tags, instance->tags_count, &instance->addr).port;
     struct hm_port_owner owners[HM_PORT_OWNERS_MAX];
-    size_t count = hm_port_owners(instance->addr.port, owners, HM_PORT_OWNERS_MAX);
+    size_t count = hm_port_owners(port, owners, HM_PORT_OWNERS_MAX);
     HM_EACH(owners, count, owner) {
         const struct hm_link_addr *link =
             HM_FIND(links, link_count, one, accepts_at(owner, one->addr));
@@ -140,18 +143,19 @@ static void check_backend(struct hm_doctor *doctor, const struct hm_instance_vie
             continue;
         }
         if (!is_container_engine(owner)) {
-            hm_doctor_note(doctor,
-                           "service %s listens on port %u of the public address %s. Unless a "
-                           "firewall blocks that port, clients can bypass %s",
-                           instance->service.text, instance->addr.port, HM_IP_TEXT(&link->addr),
-                           protection);
+            hm_doctor_note(
+                doctor,
+                "service %s listens on port %u of the public address %s. Unless a "
+                "firewall blocks that port, clients can bypass %s. On an nginx machine, the "
+                "application can listen on loopback instead: see `hivemind help localhost`",
+                instance->service.text, port, HM_IP_TEXT(&link->addr), protection);
             return;
         }
         hm_doctor_problem(
             doctor,
             "a container of service %s publishes port %u on the public address %s, so clients can "
             "bypass %s. Published ports are not subject to the host firewall",
-            instance->service.text, instance->addr.port, HM_IP_TEXT(&link->addr), protection);
+            instance->service.text, port, HM_IP_TEXT(&link->addr), protection);
         if (hm_networks_is_private(&instance->addr)) {
             hm_doctor_fix_composed(doctor,
                                    "# publish the port on the node's address only, and recreate "
@@ -188,9 +192,9 @@ void hm_check_exposed_backends(struct hm_doctor *doctor)
     add_declared_sites(doctor, services, certificates);
     HM_EACH(own.instances_reply.instances, own.instances_reply.instances_count, instance) {
         const char *protection = hm_json_text_at(services, hm_name_lower(&instance->service).text);
-        bool is_guarded =
-            hm_block_kind_of_tags(instance->tags, instance->tags_count) != HM_BLOCK_NONE;
-        if (!*protection || is_guarded || !hm_name_is(&instance->host, host) ||
+        bool is_directory =
+            hm_block_kind_of_tags(instance->tags, instance->tags_count) == HM_BLOCK_FILES;
+        if (!*protection || is_directory || !hm_name_is(&instance->host, host) ||
             !hm_route_is_own(&instance->addr)) {
             continue;
         }

@@ -8,6 +8,7 @@ module = {
     'blocks/block_kinds.c',
     'blocks/block_port.c',
     'blocks/files_block.c',
+    'blocks/relay_block.c',
     'certificate_problems.c',
     'commands.c',
     'control_side.c',

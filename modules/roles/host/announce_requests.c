@@ -92,23 +92,30 @@ static enum hm_status check_address(const struct hm_host *host, const struct hm_
     return HM_BAD_ARGUMENT;
 }
 
-/* Services on loopback trust local clients, so only root may direct the checks there, or away from
- * the application. On failure, puts a message in `why`. `before` may be nullptr. */
+/* Services on loopback trust local clients, so only root may direct the checks there. Without the
+ * tag, the checks would test the relay, which stays open. On failure, puts a message in `why`.
+ * `before` may be nullptr. */
 static enum hm_status check_relay(const struct hm_host_service *own,
                                   const struct hm_host_service *before, bool is_privileged,
                                   struct hm_buf *why)
 {
     const struct hm_service *service = &own->service;
+    const char *target = hm_tags_relay_text(service->tags, service->tags_count);
     const char *previous =
         before ? hm_tags_relay_text(before->service.tags, before->service.tags_count) : "";
-    if (strcmp(hm_tags_relay_text(service->tags, service->tags_count), previous) == 0 ||
-        (is_privileged && !hm_host_container(own))) {
+    const bool may_set = is_privileged && !hm_host_container(own);
+    if (strcmp(target, previous) == 0 || (*target && may_set)) {
         return HM_OK;
     }
-    hm_buf_printf(why,
-                  "cannot set, change or remove the tag " HM_RELAY_TAG " of service '%s' on port "
-                  "%u: the tag belongs to a relay. Run `hivemind announce --to` as root",
-                  service->name.text, service->port);
+    if (*target) {
+        hm_buf_append_text(why, "cannot set the tag " HM_RELAY_TAG ", which belongs to a relay. "
+                                "Run `hivemind announce --to` as root");
+    } else {
+        hm_buf_printf(why,
+                      "cannot replace service '%s': port %u belongs to a relay. Repeat --to, or "
+                      "first run `hivemind withdraw %s %u`",
+                      service->name.text, service->port, service->name.text, service->port);
+    }
     return HM_DENIED;
 }
 

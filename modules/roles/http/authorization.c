@@ -5,6 +5,7 @@
 #include "core/io/os/interface_addresses.h"
 #include "core/service/check_tag.h"
 #include "core/service/managed_check.h"
+#include "core/service/relay_tag.h"
 #include "core/service/tags.h"
 #include "core/wire/notice.h"
 #include "modules/roles/http/instance_ids.h"
@@ -237,6 +238,13 @@ bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce
         hm_http_refuse(call, 400,
                        "check IDs that begin with '" HM_CHECK_MANAGED
                        "' are reserved for containers; use a different ID");
+        return false;
+    }
+    /* The host role cannot refuse the tag, because this role's requests are privileged. */
+    if (*hm_tags_relay_text(announce->tags, announce->tags_count)) {
+        hm_http_refuse(call, 403,
+                       "the tag " HM_RELAY_TAG " belongs to a relay, which the API cannot create "
+                       "or change. Run `hivemind announce --to` as root");
         return false;
     }
     if (!hm_http_covers(call, name) || !*scope) {

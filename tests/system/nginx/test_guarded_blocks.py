@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import socket
 import subprocess
 
 import pytest
@@ -36,7 +37,7 @@ def get(source, port, **headers):
 def test_a_guarded_block_admits_its_machine_and_the_nginx_members():
     namespaces.enter()
     # A route makes the addresses usable without making them addresses of an interface.
-    subprocess.run(["ip", "route", "add", "local", "10.9.0.0/24", "dev", "lo"], check=True)
+    subprocess.run(["ip", "route", "replace", "local", "10.9.0.0/24", "dev", "lo"], check=True)
     join, guarded, unguarded = free_ports(3)
     with Cluster() as cluster:
         control = cluster.add("c1", join, "control", "control: {bootstrap: true}\n", host=CONTROL).start()
@@ -62,3 +63,13 @@ def test_a_guarded_block_admits_its_machine_and_the_nginx_members():
                 control.start()
                 until("the member is revoked", lambda: control.cli("revoke", "member").returncode == 0)
                 until("the revoked member is refused", lambda: get(MEMBER, guarded) == "closed")
+
+
+def test_a_loopback_listener_is_advised_to_use_a_relay():
+    namespaces.enter()
+    subprocess.run(["ip", "route", "replace", "local", "10.9.0.0/24", "dev", "lo"], check=True)
+    with Cluster() as cluster, socket.create_server(("127.0.0.1", 3000)):
+        node = cluster.add("c1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n", host=CONTROL).start()
+        until("the node is ready", node.is_healthy)
+        for advice in node.cli("announce", "tool", 3000).stderr, node.cli("doctor").stdout:
+            assert "`hivemind announce tool PORT --to 127.0.0.1:3000`" in advice and "firewall" in advice

@@ -4,22 +4,16 @@ import concurrent.futures
 import contextlib
 import gzip
 import http.client
-import json
 import os
-import pathlib
 import random
-import shlex
-import socket
 import subprocess
-import tempfile
 
 import pytest
 
-import namespaces
 import previous_release
-from cluster import DEADLINE_S, Cluster, free_ports, hivemind, until
+from block_machine import is_open, start_machine
+from cluster import DEADLINE_S, free_ports, until
 from nginx_program import nginx_command
-from site_cluster import CONFIG, GeneratedProxy
 from site_file import apply, route, site
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
@@ -27,80 +21,13 @@ pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module"), pytest.mark.
 # Settings of the operator that every block inherits.
 INHERITED = """types { text/html html; text/css css; application/javascript js; } default_type text/html;
     autoindex on; open_file_cache max=100; expires 1d;"""
-API = "127.0.0.1:8610"
 SCRIPT = "let text = 'compressible';\n" * 100
-
-
-class Machine:
-    """A host and its nginx. A stand-in for the program `nginx` leads the commands to that nginx."""
-
-    def __init__(self, cluster, node, proxy, www):
-        self.cluster, self.node, self.proxy, self.www = cluster, node, proxy, www
-        self.program = proxy.dir / "commands/nginx"
-        self.program.parent.mkdir()
-        self.program.write_text(f"""#!/bin/sh
-            [ "$1" = -V ] || exec {shlex.join(nginx_command(proxy.dir / "test.log", "-c", proxy.dir / "conf"))} "$@"
-            echo 'nginx version: nginx/1.22.1'
-            echo 'configure arguments: --conf-path={proxy.dir}/conf'
-            """)
-        self.program.chmod(0o755)
-
-    def run(self, *arguments, code=0, node=None):
-        done = hivemind(*arguments, "--socket", (node or self.node).socket, env={"PATH": f"{self.program.parent}:{os.environ['PATH']}"})
-        assert code is None or done.returncode == code, done
-        return done
-
-    def create(self, name, files):
-        for path, content in files.items():
-            file = self.www / name / path
-            file.parent.mkdir(parents=True, exist_ok=True)
-            file.write_bytes(content if isinstance(content, bytes) else content.encode())
-        return self.www / name
-
-    def publish(self, service, port, directory, *options):
-        return self.run("announce", service, port, "--files", directory, "--vhost", f"{service}.corp.internal", "--wait-healthy=20s", *options)
-
-    def request(self, service, path, method="GET", **headers):
-        """Returns the status, the headers and the body."""
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.proxy.values["http"], DEADLINE_S)) as connection:
-            connection.request(method, path, headers={"Host": f"{service}.corp.internal", **{key.replace("_", "-"): headers[key] for key in headers}})
-            response = connection.getresponse()
-            return response.status, response.headers, response.read()
-
-    def get(self, service, path="/"):
-        return self.proxy.get(f"{service}.corp.internal", path)
-
-    def block(self, port):
-        return self.proxy.dir / f"conf.d/hivemind-files-{port}.conf"
-
-    def count_reloads(self):
-        return (self.proxy.dir / "log").read_text().count("(SIGHUP) received")
-
-    def diagnose(self, node=None):
-        findings = json.loads(self.run("doctor", "--format", "json", code=None, node=node).stdout)["findings"]
-        return [one["what"] for one in findings if one["check"] == "nginx-blocks"]
-
-
-class UnprivilegedProxy(GeneratedProxy):
-    config = CONFIG.replace("user root", "user nobody nogroup").replace("access_log off;", f"access_log off; {INHERITED}")
-
-
-def is_open(port):
-    with socket.socket() as client:
-        return client.connect_ex(("127.0.0.1", port)) == 0
 
 
 @pytest.fixture(scope="module")
 def machine():
-    namespaces.enter()
-    with Cluster() as cluster, tempfile.TemporaryDirectory() as www:
-        os.chmod(www, 0o755)
-        cluster.dir.chmod(0o755)
-        port, = free_ports(1)
-        node = cluster.add("c1", port, "control, host, http", f"control: {{bootstrap: true}}\nhttp: {{listen: '{API}'}}\n").start()
-        until("the node is ready", node.is_healthy)
-        with UnprivilegedProxy(cluster, "c1-nginx", port) as proxy:
-            yield Machine(cluster, node, proxy, pathlib.Path(www))
+    with start_machine(INHERITED) as started:
+        yield started
 
 
 def test_a_directory_is_served_by_the_rules_of_the_manual(machine):
@@ -159,9 +86,7 @@ def test_an_application_gets_deep_links_and_is_deployed_by_a_link(machine):
     (current / "index.html").unlink()
     assert machine.proxy.curl("http://127.0.0.1:8082/.hivemind/ready") == "503"
     assert "check=/.hivemind/ready" in machine.node.json("services", "app")[0]["tags"]
-    with contextlib.closing(http.client.HTTPConnection(API, timeout=DEADLINE_S)) as api:
-        api.request("GET", "/ui/services")
-        assert "static files" in api.getresponse().read().decode()
+    assert "static files" in machine.call_api("GET", "/ui/services")[1]
 
 
 def test_bad_arguments_name_the_correction(machine):

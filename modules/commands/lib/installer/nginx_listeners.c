@@ -1,5 +1,6 @@
 #include "modules/commands/lib/installer/nginx_listeners.h"
 
+#include "core/base/ids.h"
 #include "core/io/os/text_file.h"
 #include "ngx_hivemind/config_reader/config_tree.h"
 
@@ -90,17 +91,33 @@ static void add_server(struct survey *survey, const struct hm_nginx_directive *s
     }
 }
 
+/* A `wanted` without an IP address matches each listener of its port. */
+static bool accepts_address(const struct hm_addr *listener, const struct hm_addr *wanted)
+{
+    return listener->port == wanted->port &&
+           (hm_addr_is_none(wanted) || hm_addr_is_wildcard(listener) ||
+            hm_addr_same_ip(listener, wanted));
+}
+
 /* Searches a list and its blocks, so that `stream` servers count, too. */
-static bool has_tls_port(const struct hm_nginx_directive *first)
+static bool has_listener(const struct hm_nginx_directive *first, const struct hm_addr *wanted)
 {
     EACH_DIRECTIVE(first, directive) {
         bool is_listen = directive->word_count > 1 && strcmp(directive->words[0], "listen") == 0;
-        if ((is_listen && parse_listener(directive->words[1]).port == HTTPS_PORT) ||
-            has_tls_port(directive->children)) {
+        const struct hm_addr listener =
+            is_listen ? parse_listener(directive->words[1]) : (struct hm_addr){};
+        if (accepts_address(&listener, wanted) || has_listener(directive->children, wanted)) {
             return true;
         }
     }
     return false;
+}
+
+bool hm_setup_nginx_listens_on(const struct hm_nginx_install *nginx, const struct hm_addr *addr)
+{
+    HM_LOCAL(hm_nginx_config, config);
+    hm_nginx_config_read(nginx->conf, &config);
+    return has_listener(config.first, addr);
 }
 
 static bool lacks_explicit_default(const struct survey *survey)
@@ -138,5 +155,5 @@ struct hm_setup_listeners hm_setup_choose_listeners(const struct hm_nginx_instal
         .own = survey.has_own,
         .keeps_default = names_address || (is_new && depends_on_order) ||
                          strstr(earlier, "hivemind_implicit_default"),
-        .is_tls_port_used = has_tls_port(config.first)};
+        .is_tls_port_used = has_listener(config.first, &(struct hm_addr){.port = HTTPS_PORT})};
 }

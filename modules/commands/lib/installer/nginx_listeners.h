@@ -1,5 +1,5 @@
 /* Chooses the `listen` directives of the generated nginx servers, so that each request to an
- * existing site still reaches the same server. */
+ * existing site still reaches the same server. Also finds the existing directives. */
 #pragma once
 
 #include "modules/commands/lib/installed_software/nginx_install.h"
@@ -21,3 +21,8 @@ struct hm_setup_listeners {
  * server and its IPv6 listener are retained. */
 struct hm_setup_listeners hm_setup_choose_listeners(const struct hm_nginx_install *nginx,
                                                     const struct hm_addr *own, bool needs_ipv6);
+
+/* Returns true if a `listen` directive in nginx's configuration receives the connections to `addr`.
+ */
+[[nodiscard]] bool hm_setup_nginx_listens_on(const struct hm_nginx_install *nginx,
+                                             const struct hm_addr *addr);

@@ -1,7 +1,9 @@
 #include "modules/commands/nginx/blocks/block_kinds.h"
 
 #include "core/service/files_tag.h"
+#include "core/service/relay_tag.h"
 #include "modules/commands/nginx/blocks/files_block.h"
+#include "modules/commands/nginx/blocks/relay_block.h"
 
 #include <string.h>
 
@@ -14,6 +16,15 @@ static const struct hm_block_template templates[] = {
                         .write_directives = hm_files_block_write,
                         .report_unready = hm_files_block_report_unready,
                         .print_warnings = hm_files_block_warn_of_links},
+    [HM_BLOCK_RELAY] = {.option = "--to",
+                        .value = "IP:PORT",
+                        .tag = HM_RELAY_TAG,
+                        .alternative = "Run the application on a machine with nginx. Or let it "
+                                       "listen on this machine's address, behind a firewall that "
+                                       "admits only the nginx machines, and announce its port "
+                                       "without --to",
+                        .write_directives = hm_relay_block_write,
+                        .print_warnings = hm_relay_block_warn_of_open_target},
 };
 
 const struct hm_block_template *hm_block_get_template(enum hm_block_kind kind)

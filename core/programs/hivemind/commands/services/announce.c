@@ -11,6 +11,7 @@
 #include "core/service/availability.h"
 #include "core/service/check_tag.h"
 #include "core/service/dropped_settings.h"
+#include "core/service/relay_tag.h"
 #include "core/service/rule_tags.h"
 #include "core/service/site_selection.h"
 #include "core/service/site_settings.h"
@@ -57,6 +58,7 @@ static const struct argp_option options[] = {
     {"vhost", 'H', "NAME", 0,
      "Publish the service under NAME without a site file: for a preview, or for a public site "
      "without routes, allowlists or logins. Can be repeated"},
+    HM_OPTION_TO,
     HM_OPTION_FILES,
     HM_OPTION_SPA,
     {"internal", KEY_INTERNAL, 0, 0,
@@ -219,6 +221,12 @@ static int declare_service(const struct hm_invocation *invocation)
     put_service(own, &lines);
     if (hm_may_declare_service(invocation)) {
         return hm_declare_service(service, own->announce.port, &lines);
+    }
+    if (own->block.request.kind == HM_BLOCK_RELAY) { /* the lines would not create the relay */
+        hm_print_error("cannot use --check '%s' with --to: a check command requires a node that "
+                       "runs as the systemd unit hivemind. Use /PATH or tcp instead",
+                       own->commands[0]);
+        return EXIT_USAGE;
     }
     hm_print_error(
         "cannot use --check '%s': it is not /PATH, https/PATH, tcp, grpc or none, and only root "
@@ -545,7 +553,9 @@ static void print_advice(struct hm_invocation *invocation, const struct hm_annou
 {
     hm_inherited_routes_print(&invocation->client, announce, report->index);
     warn_harmful_check(announce);
-    hm_warn_closed_port(&announce->service, &report->addr);
+    const struct hm_addr application =
+        hm_tags_application_address(announce->tags, announce->tags_count, &report->addr);
+    hm_warn_closed_port(&announce->service, &application);
     warn_mixed(invocation, announce, &report->addr);
     if (has_role(report, "dns")) {
         /* Report any DNS records that the service's names now shadow. */
@@ -698,8 +708,9 @@ const struct hm_command hm_command_announce = {
            "unless you use --wait-healthy. The exit code is 1 if a virtual host is rejected, if a "
            "declared site or route would lose its last instance, if the traffic split causes "
            "an outage, or if the port has changed hands "
-           "between a public and a restricted service. With --files, it is also 1 if nginx cannot "
-           "read DIR or open PORT. It is "
+           "between a public and a restricted service. With --files or --to, it is also 1 if nginx "
+           "cannot "
+           "open PORT or read DIR. It is "
            "5 if the announcement was sent to the nodes but cannot be committed because there is "
            "no quorum.",
     .local_option = KEY_LABEL,

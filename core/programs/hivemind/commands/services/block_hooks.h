@@ -13,6 +13,7 @@
 enum hm_block_kind : uint8_t {
     HM_BLOCK_NONE, /* an ordinary instance, which must not use the port of a block */
     HM_BLOCK_FILES,
+    HM_BLOCK_RELAY,
 };
 
 struct hm_block_request {
@@ -24,6 +25,7 @@ struct hm_block_request {
     /* HM_BLOCK_FILES: an absolute path without a final slash, control characters and `$`. */
     const char *directory;
     bool is_spa;
+    struct hm_addr target; /* HM_BLOCK_RELAY: a loopback address, with another port */
 };
 
 struct hm_block_change;

@@ -3,6 +3,7 @@
 #include "core/programs/hivemind/framework/plugin_loading/module_loader.h"
 #include "core/service/check_tag.h"
 #include "core/service/files_tag.h"
+#include "core/service/relay_tag.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -73,12 +74,57 @@ static void read_files(const struct hm_invocation *invocation, struct argp_state
     add_block_tag(announce, "--files", HM_CHECK_TAG HM_BLOCK_READY_PATH, state);
 }
 
+static struct hm_addr read_target(const char *text, uint16_t port, struct argp_state *state)
+{
+    struct hm_addr target = {};
+    if (!hm_relay_target_parse(text, &target)) {
+        argp_error(state,
+                   "invalid --to %s: use a loopback IP address and a port, such as 127.0.0.1:3000 "
+                   "or [::1]:3000. For an application on another address, use --address instead",
+                   text);
+    }
+    if (target.port == port) {
+        argp_error(state,
+                   "invalid --to %s: nginx listens on PORT, so PORT must differ from the "
+                   "application's port. Choose a free port for PORT",
+                   text);
+    }
+    return target;
+}
+
+static void read_relay(const struct hm_invocation *invocation, struct argp_state *state,
+                       struct hm_announce *announce, struct hm_block_options *out)
+{
+    static const char *const excluded[] = {"files", "spa", "address", "backend-https",
+                                           "ttl",   "udp", nullptr};
+    refuse_options(invocation, state, "--to", excluded,
+                   "the nginx of this machine permanently relays the port to an HTTP application");
+    if (HM_FIND(announce->tags, announce->tags_count, tag,
+                hm_name_is(&tag->name, HM_CHECK_TAG "none"))) {
+        argp_error(state, "--to cannot be combined with --check none, because only the port check "
+                          "shows that the application has stopped. Omit --check none");
+    }
+    out->request.kind = HM_BLOCK_RELAY;
+    out->request.target =
+        read_target(hm_invocation_option(invocation, HM_KEY_TO), announce->port, state);
+    HM_LOCAL(hm_buf, tag);
+    hm_buf_printf(&tag, HM_RELAY_TAG "%s", HM_ADDR_TEXT(&out->request.target));
+    add_block_tag(announce, "--to", hm_buf_text(&tag), state);
+}
+
 void hm_block_options_read(const struct hm_invocation *invocation, struct argp_state *state,
                            struct hm_announce *announce, struct hm_block_options *out)
 {
     out->request = (struct hm_block_request){
         .node = &invocation->client, .service = announce->service, .port = announce->port};
-    if (hm_invocation_option(invocation, HM_KEY_FILES)) {
+    if (HM_FIND(announce->tags, announce->tags_count, tag,
+                hm_bytes_has_prefix(hm_name_bytes(&tag->name), hm_bytes_of_text(HM_RELAY_TAG)))) {
+        argp_error(state,
+                   "--tag cannot set " HM_RELAY_TAG ": use --to, which also creates the relay");
+    }
+    if (hm_invocation_option(invocation, HM_KEY_TO)) {
+        read_relay(invocation, state, announce, out);
+    } else if (hm_invocation_option(invocation, HM_KEY_FILES)) {
         read_files(invocation, state, announce, out);
     } else if (hm_invocation_option(invocation, HM_KEY_SPA)) {
         argp_error(state, "--spa needs --files to specify the directory of the application");
@@ -87,8 +133,8 @@ void hm_block_options_read(const struct hm_invocation *invocation, struct argp_s
 
 /* ---- hooks ---- */
 
-/* Returns true, after printing an error, if another service is announced on the port. The sites of
- * that service would publish the block. */
+/* Returns true, after printing an error, if another service is announced on the port, or if a relay
+ * leads to the port. The sites of that service would publish the block. */
 static bool is_port_announced(struct hm_client *client, const struct hm_block_request *request)
 {
     struct hm_message reply;
@@ -98,12 +144,15 @@ static bool is_port_announced(struct hm_client *client, const struct hm_block_re
     }
     HM_EACH(reply.instances_reply.instances, reply.instances_reply.instances_count, instance) {
         struct hm_addr address = hm_tags_address(instance->tags, instance->tags_count);
-        if (instance->addr.port == request->port && hm_addr_is_none(&address) &&
-            !hm_name_equal_nocase(&instance->service, &request->service)) {
+        bool is_target =
+            hm_tags_relay_target(instance->tags, instance->tags_count).port == request->port;
+        bool is_taken = instance->addr.port == request->port && hm_addr_is_none(&address) &&
+                        !hm_name_equal_nocase(&instance->service, &request->service);
+        if (is_taken || is_target) {
             hm_print_error("cannot announce %s: port %u belongs to service %s. Choose another "
                            "port, or first run `hivemind withdraw %s %u`",
                            request->service.text, request->port, instance->service.text,
-                           instance->service.text, request->port);
+                           instance->service.text, instance->addr.port);
             return true;
         }
     }

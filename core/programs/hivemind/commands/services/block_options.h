@@ -7,7 +7,7 @@
 
 #include <limits.h>
 
-enum { HM_KEY_FILES = 0x2e0, HM_KEY_SPA };
+enum { HM_KEY_FILES = 0x2e0, HM_KEY_SPA, HM_KEY_TO };
 
 #define HM_OPTION_FILES                                                                       \
     {"files", HM_KEY_FILES, "DIR", 0,                                                         \
@@ -17,6 +17,11 @@ enum { HM_KEY_FILES = 0x2e0, HM_KEY_SPA };
     {"spa", HM_KEY_SPA, 0, 0,                                                               \
      "With --files, answer requests for missing pages with /index.html, for a single-page " \
      "application"}
+#define HM_OPTION_TO                                                                              \
+    {"to", HM_KEY_TO, "IP:PORT", 0,                                                               \
+     "Relay PORT to an HTTP application on a loopback address, such as 127.0.0.1:3000, with the " \
+     "nginx of this machine (root only). Only this machine and the nginx nodes can use PORT. "    \
+     "Health checks test the application"}
 
 struct hm_block_options {
     struct hm_block_request request;
