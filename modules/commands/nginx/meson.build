@@ -17,6 +17,7 @@ module = {
     'http_routes.c',
     'login_check.c',
     'nginx_checks.c',
+    'nginx_children.c',
     'nginx_step.c',
     'proxy_check.c',
     'request_log_check.c',

@@ -2,7 +2,7 @@
 
 #include "core/io/os/directory_listing.h"
 #include "core/io/os/text_file.h"
-#include "modules/commands/lib/installed_software/process_age.h"
+#include "modules/commands/nginx/nginx_children.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,23 +32,6 @@ static unsigned find_logged_limit(struct hm_bytes log, int worker_pid)
         }
     }
     return 0;
-}
-
-static bool is_active_worker(int pid, int master_pid)
-{
-    HM_LOCAL(hm_buf, status);
-    HM_LOCAL(hm_buf, title);
-    int parent_pid;
-    uint64_t start_ticks;
-    if (!hm_text_read_proc(pid, "stat", &status) ||
-        !hm_process_parse_stat(hm_buf_text(&status), &parent_pid, &start_ticks) ||
-        parent_pid != master_pid) {
-        return false;
-    }
-    /* nginx truncates the title if its arguments and environment are short. */
-    return hm_text_read_proc(pid, "cmdline", &title) &&
-           strstr(hm_buf_text(&title), "nginx: worker") &&
-           !strstr(hm_buf_text(&title), "shutting down");
 }
 
 static void count_descriptors(int pid, struct hm_worker_usage *usage)
@@ -92,7 +75,7 @@ bool hm_worker_usage_measure(const struct hm_nginx_install *nginx, int master_pi
     const struct dirent *entry;
     while (processes && (entry = readdir(processes)) != NULL) {
         int pid = atoi(entry->d_name);
-        if (pid <= 0 || !is_active_worker(pid, master_pid)) {
+        if (pid <= 0 || !hm_nginx_is_active_worker(pid, master_pid)) {
             continue;
         }
         struct hm_worker_usage usage = {.files_max = read_file_limit(pid)};

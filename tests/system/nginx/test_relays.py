@@ -5,6 +5,7 @@ import contextlib
 import http.client
 import http.server
 import json
+import re
 import socket
 import threading
 
@@ -76,6 +77,8 @@ def test_the_relay_changes_nothing_and_its_own_nginx_skips_it(machine):
               "X-Accel-Charset": "koi8-r", "Set-Cookie": "a=" + "b" * 20_000}
     with run_application(3000, stated):
         machine.run("announce", "Tool", 3001, "--to", "127.0.0.1:3000", "--vhost", "tool.corp.internal", "--wait-healthy=20s")
+        replaced_nodes = re.findall(r"hivemind node \d+ exited", (machine.proxy.dir / "log").read_text())
+        assert len(replaced_nodes) == machine.count_reloads(), "the node that stays must confirm the announcement"
         sent = {"Host": "Tool.Example:8443", "Accept-Encoding": "gzip", "X-Forwarded-For": "203.0.113.9", "Remote-User": "alice",
                 "api_key": "1", "dotted.name": "2", "Cookie": "c=" + "d" * 20_000, "Content-Length": "2000000"}
         for status in 200, 404, 502:

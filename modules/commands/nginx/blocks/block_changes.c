@@ -1,13 +1,16 @@
 /* The hooks with which `announce` and `withdraw` write and delete guarded blocks. */
+#include "core/base/pidfd.h"
 #include "core/io/os/text_file.h"
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/local_system/generated_file.h"
 #include "modules/commands/nginx/blocks/block_file.h"
 #include "modules/commands/nginx/blocks/block_port.h"
+#include "modules/commands/nginx/nginx_children.h"
 #include "ngx_hivemind/config_reader/config_tree.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,6 +18,8 @@
 #include <unistd.h>
 
 #define LOCK_FILE "/run/hivemind-blocks.lock"
+
+static constexpr int node_exit_ms = 5000;
 
 extern const struct hm_block_hooks hm_nginx_block_hooks;
 
@@ -157,6 +162,21 @@ static bool update_file(struct hm_block_change *change, const struct hm_buf *tex
     return true;
 }
 
+/* A reload also replaces nginx's node. The old node could confirm the announcement, and exit before
+ * it has learned of the virtual hosts. The command would then succeed a second too early. */
+static enum hm_block_state load_block(struct hm_block_change *change, uint16_t port,
+                                      const char *probe_path)
+{
+    HM_AUTO_CLOSE int old_node =
+        hm_pidfd_open(hm_nginx_find_node_process(hm_nginx_find_master(&change->nginx)));
+    change->is_reloaded = reload_nginx(&change->nginx);
+    enum hm_block_state state = hm_block_port_await_block(port, probe_path);
+    if (state == HM_BLOCK_WORKING && old_node >= 0) {
+        (void)poll(&(struct pollfd){.fd = old_node, .events = POLLIN}, 1, node_exit_ms);
+    }
+    return state;
+}
+
 /* Only a request reveals a failed reload, or a sandbox that hides files from nginx. */
 static bool activate_block(struct hm_block_change *change, const struct hm_block_request *request,
                            const char *probe_path)
@@ -170,8 +190,7 @@ static bool activate_block(struct hm_block_change *change, const struct hm_block
             hm_print_error("cannot reload nginx: `nginx -t` fails: %s", hm_buf_text(&why));
             return false;
         }
-        change->is_reloaded = reload_nginx(&change->nginx);
-        state = hm_block_port_await_block(request->port, probe_path);
+        state = load_block(change, request->port, probe_path);
     }
     if (state == HM_BLOCK_UNREADY && template->report_unready) {
         template->report_unready(request, change->nginx.user);
