@@ -85,6 +85,7 @@ nginx_http_names = nginx_both_names + [
   'http/variables.c',
   'http/waiting_requests.c',
   'https/certificate.c',
+  'https/certificate_signing.c',
   'ngx_hivemind_core_module.c',
   'process/configuration.c',
   'process/control_socket.c',

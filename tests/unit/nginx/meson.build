@@ -3,6 +3,8 @@ unit_tests += [
   ['ngx_allowlists', files('test_ngx_allowlists.c'), [ngx_table, node]],
   ['ngx_balance', files('test_ngx_balance.c'), [ngx_table, base]],
   ['ngx_certificate_expiry', files('test_ngx_certificate_expiry.c', '../../../ngx_hivemind/https/certificate_expiry.c'), [base]],
+  ['ngx_certificate_signing', files('test_ngx_certificate_signing.c', '../../../ngx_hivemind/https/certificate.c',
+    '../../../ngx_hivemind/https/certificate_signing.c'), [ngx_table, io, sodium, dependency('openssl')]],
   ['ngx_counts', files('test_ngx_counts.c'), [ngx_table, base]],
   ['ngx_declared', files('test_ngx_declared.c'), [ngx_table, node]],
   ['ngx_expired', files('test_ngx_expired.c'), [ngx_table, node]],
