@@ -12,11 +12,10 @@
  * the new secret can still read old records. Each role rotates its own exposed keys. */
 #pragma once
 
+#include "core/wire/shared_secret_file.h"
+
 #include <hivemind/module.h>
 
-#define HM_SHARED_SECRET_BYTES 32u
-/* Maximum number of secrets, including old secrets; the oldest is evicted. */
-#define HM_SHARED_SECRETS_MAX 64u
 /* Key of the record with the fingerprint; the keys of other records contain a space. */
 #define HM_SHARED_SECRET_RECORD "secret"
 

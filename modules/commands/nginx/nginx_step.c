@@ -422,7 +422,8 @@ static int prepare_node(struct hm_setup_steps *steps)
 }
 
 /* Makes nginx use the files, and waits until its node has the service catalog. */
-static int activate_files(struct hm_setup_steps *steps, const struct generated_files *files)
+static int activate_files(struct hm_setup_steps *steps, const struct generated_files *files,
+                          bool needs_reload)
 {
     const struct hm_setup_plan *plan = steps->plan;
     bool is_edited = files->sites.previous_state == HM_GENERATED_EDITED;
@@ -430,11 +431,11 @@ static int activate_files(struct hm_setup_steps *steps, const struct generated_f
     find_last_emergency(&plan->nginx, &earlier);
     if (!plan->systemd) {
         steps->needs_manual_start =
-            steps->needs_manual_start || has_changes(files) || !hm_setup_await_nginx(plan, true, 0);
+            steps->needs_manual_start || needs_reload || !hm_setup_await_nginx(plan, true, 0);
         return steps->needs_manual_start ? EXIT_OK : verify_manual_start(plan, is_edited, &earlier);
     }
     int old_node_pid;
-    int code = start_nginx(steps, has_changes(files), &old_node_pid);
+    int code = start_nginx(steps, needs_reload, &old_node_pid);
     /* A reload is asynchronous. The old node reports that it is ready until the reload succeeds. */
     if (code == EXIT_OK &&
         (has_reload_failed(plan, old_node_pid, &earlier) || !hm_setup_await_end(old_node_pid) ||
@@ -457,7 +458,11 @@ static int configure_nginx(struct hm_setup_steps *steps)
     }
     code = prepare_node(steps);
     if (code == EXIT_OK) {
-        code = activate_files(steps, &files);
+        bool has_new_secrets = plan->request->backup && hm_setup_restore_nginx_secrets(plan);
+        if (has_new_secrets) {
+            hm_setup_print(steps, "restored the secrets that decrypt the TLS keys");
+        }
+        code = activate_files(steps, &files, has_new_secrets || has_changes(&files));
     }
     /* The previous files of a stopped member may be obsolete, as during `join --move`. */
     bool has_previous = was_running || files.node.previous_state == HM_GENERATED_MISSING;

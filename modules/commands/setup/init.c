@@ -12,6 +12,8 @@
 
 #include <hivemind/json.h>
 
+#include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -50,6 +52,7 @@ struct init {
     const char *zones[HM_SETUP_ZONES_MAX];
     char names[HM_SETUP_ZONES_MAX][HM_DOMAIN_MAX + 1]; /* names of the backup's zones */
     struct hm_backup_check backup;
+    char backup_file[PATH_MAX]; /* the storage of setup.backup_directory */
     struct hm_key key;
     struct hm_root_key root_key; /* from the directory of the backup */
 };
@@ -195,6 +198,8 @@ static int read_backup(struct hm_invocation *invocation)
     if (code == EXIT_OK && init->setup.zone_count == 0 && access(HM_SETUP_FILE, F_OK) != 0) {
         read_backup_zones(init);
     }
+    snprintf(init->backup_file, sizeof init->backup_file, "%s", file);
+    init->setup.backup_directory = dirname(init->backup_file);
     init->setup.backup = &init->backup;
     init->setup.replaces = hm_invocation_option(invocation, KEY_REPLACE) != NULL;
     init->setup.key = &init->key;

@@ -2,6 +2,7 @@
 installer_lib = static_library('hm_installer',
   'nginx_generator.c',
   'nginx_listeners.c',
+  'nginx_secrets.c',
   'node_keys.c',
   'plan.c',
   'service_readiness.c',

@@ -7,6 +7,7 @@
 #include "core/io/os/process.h"
 #include "core/io/os/text_file.h"
 #include "core/programs/hivemind/framework/cli.h"
+#include "modules/commands/lib/installer/nginx_secrets.h"
 #include "modules/commands/lib/installer/service_readiness.h"
 #include "ngx_hivemind/config_reader/node_user.h"
 
@@ -231,4 +232,31 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
         status = write_endorsement(&data, request, NULL, true, &error);
     }
     return hm_succeeded_or_report(status, &error) ? EXIT_OK : EXIT_FAILED;
+}
+
+bool hm_setup_restore_nginx_secrets(const struct hm_setup_plan *plan)
+{
+    const struct hm_setup *request = plan->request;
+    HM_LOCAL(data, data);
+    HM_LOCAL(hm_buf, error);
+    HM_AUTO(hm_nginx_secrets_wipe) struct hm_buf secrets = {};
+    enum hm_status status = open_data(HM_SETUP_NGINX_DATA "/node", &data, &error);
+    if (status == HM_OK) {
+        status = hm_nginx_secrets_read(data.path, &secrets, &error);
+    }
+    size_t own_size = secrets.size;
+    if (status == HM_OK) {
+        status = hm_nginx_secrets_load(request->backup_directory, request->key, &secrets, &error);
+    }
+    bool has_more = status == HM_OK && secrets.size > own_size;
+    if (has_more) {
+        struct hm_disk_op op = {.file = HM_NGINX_SECRETS_FILE, .bytes = hm_buf_view(&secrets)};
+        status = write_file(&data, op, &error);
+    }
+    if (error.size) {
+        hm_print_error("warning: the secrets that decrypt the TLS keys were not restored: %s. Then "
+                       "repeat this command",
+                       hm_buf_text(&error));
+    }
+    return has_more && status == HM_OK;
 }

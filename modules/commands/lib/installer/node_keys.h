@@ -18,3 +18,7 @@ int hm_setup_step_node_key(struct hm_setup_steps *steps);
 /* Writes the nginx node's key, and an endorsement signed by the daemon or, without a daemon, by the
  * token. Returns the exit code. */
 int hm_setup_give_nginx_key(const struct hm_setup_plan *plan);
+/* Adds the secrets from the backup's directory to those of the nginx node, whose data directory
+ * must exist. Returns true if the node's file has changed; the node reads the file only when it
+ * starts. A failure is only a warning, because the sites work without the secrets. */
+bool hm_setup_restore_nginx_secrets(const struct hm_setup_plan *plan);

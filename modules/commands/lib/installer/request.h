@@ -66,7 +66,8 @@ struct hm_setup {
     const struct hm_root_key *root_key; /* the key that was found beside the backup; NULL: none */
     /* The verified backup to restore on this machine; NULL: none. */
     struct hm_backup_check *backup;
-    bool replaces; /* the backup replaces the node's existing control data */
+    const char *backup_directory; /* the directory that contains the file of `backup` */
+    bool replaces;                /* the backup replaces the node's existing control data */
     const struct hm_setup_service *services; /* announced from the start */
     size_t service_count;
     const char *advertise; /* IP address for other machines; NULL: chosen automatically */
