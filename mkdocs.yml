@@ -53,6 +53,7 @@ nav:
           - Your own nginx directives: how-to/customize-nginx.md
           - TCP and UDP proxying: how-to/tcp-udp-proxying.md
           - HTTPS: how-to/https.md
+          - A private CA: how-to/private-ca.md
           - Your own certificates: how-to/own-certificates.md
           - Certbot: how-to/certbot.md
           - DNS challenge: how-to/dns-challenge.md

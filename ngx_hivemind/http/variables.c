@@ -7,7 +7,9 @@
 #include "ngx_hivemind/http/request_id.h"
 #include "ngx_hivemind/http/steps/guards.h"
 #include "ngx_hivemind/https/certificate.h"
+#include "ngx_hivemind/https/site_names.h"
 #include "ngx_hivemind/process/shared_memory.h"
+#include "ngx_hivemind/protocol/requests.h"
 
 #include <hivemind/system.h>
 
@@ -29,7 +31,28 @@ static ngx_int_t get_vhost(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
     return NGX_OK;
 }
 
-/* $hivemind_acme_response: TOKEN.HASH for an http-01 request of a running order. Empty for other
+/* Sets `v` to the root of the private CA of the closest zone that contains `site`, if any. */
+static ngx_int_t get_root(ngx_http_request_t *r, struct hm_bytes site, ngx_http_variable_value_t *v)
+{
+    HM_LOCAL(hm_buf, roots);
+    ngx_str_t root = ngx_string("");
+    (void)!hm_certificate_find(&ngx_hivemind_certificates, HM_ROUTE_VHOST,
+                               hm_bytes_of_text(HM_PRIVATE_ROOTS_KEY), &roots);
+    for (struct hm_bytes zone = site; zone.size && root.len == 0; zone = hm_parent_domain(zone)) {
+        HM_LOCAL(hm_buf, mark);
+        hm_buf_printf(&mark, "#%.*s#", HM_TEXT(zone));
+        const char *found = strstr(hm_buf_text(&roots), hm_buf_text(&mark));
+        if (found) {
+            root = (ngx_str_t){strcspn(found + mark.size, "#"), (u_char *)found + mark.size};
+        }
+    }
+    *v = (ngx_http_variable_value_t){
+        .len = root.len & 0xfffffff, .valid = 1, .data = ngx_pstrdup(r->pool, &root)};
+    return v->data ? NGX_OK : NGX_ERROR;
+}
+
+/* $hivemind_acme_response: TOKEN.HASH for an http-01 request of a running order, or the root of a
+ * private CA for a request of its path. Empty for other
  * requests, because the application may run its own ACME client. With `data` 0, this is
  * $hivemind_acme_thumbprint, which is only the hash. */
 static ngx_int_t get_proof(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
@@ -37,6 +60,9 @@ static ngx_int_t get_proof(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
     struct hm_bytes site = {r->headers_in.server.data, r->headers_in.server.len};
     struct hm_bytes path = {r->uri.data, r->uri.len};
     struct hm_bytes begin = hm_bytes_of_text("/.well-known/acme-challenge/");
+    if (data && hm_text_is(path, HM_PRIVATE_ROOT_PATH)) {
+        return get_root(r, site, v);
+    }
     if (!hm_bytes_has_prefix(path, begin)) {
         *v = (ngx_http_variable_value_t){.valid = 1, .data = (u_char *)""};
         return NGX_OK;

@@ -57,6 +57,8 @@ void hm_certificate_names(const struct hm_certificate *certificate,
 
 /* The HM_ROUTE_VHOST key under which the certificate table holds the ACME challenge responses. */
 #define HM_ACME_RESPONSES_KEY "proofs"
+/* Likewise for the roots of the private CAs, as "#ZONE#PEM" for each zone. */
+#define HM_PRIVATE_ROOTS_KEY "roots"
 
 /* Copies a site's entry from the certificate table to `text`. Returns false if there is none. */
 HM_MUST_USE bool hm_certificate_find(const struct hm_table *table, enum hm_route_kind kind,

@@ -4,6 +4,8 @@
 #include "core/conf/networks.h"
 #include "core/io/os/text_file.h"
 #include "core/wire/legacy_phrases.h"
+#include "ngx_hivemind/https/private_ca.h"
+#include "ngx_hivemind/https/site_names.h"
 #include "ngx_hivemind/protocol/requests.h"
 
 #include <hivemind/dns_requests.h>
@@ -31,8 +33,7 @@
 #define FEDERATED_PROPAGATION_MS 5000u
 
 #define DAY_MS       86400000u
-#define ADDED_MS     3600000u /* replace an imported certificate this close to expiry */
-#define GONE_DAYS    30u      /* days that a certificate may outlast its renewal time */
+#define GONE_DAYS    30u /* days that a certificate may outlast its renewal time */
 #define SWITCH_MAX   1000u
 #define ZONES_MAX    256u         /* maximum number of zones changed in one write */
 #define NAMES_BYTES  (512u << 10) /* approximate limit of site names in a reply */
@@ -125,14 +126,6 @@ bool hm_orders_is_running(const struct hm_module_record *record)
     return record && hm_phrase_reports_running_order(record->value);
 }
 
-/* The name without its first label. */
-static struct hm_bytes parent_of(struct hm_bytes site)
-{
-    const uint8_t *dot = memchr(site.data, '.', site.size);
-    size_t before = dot ? (size_t)(dot + 1 - site.data) : site.size;
-    return (struct hm_bytes){site.data + before, site.size - before};
-}
-
 /* Returns the time of the site's next order, or 0 for immediately. */
 static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsigned *count)
 {
@@ -145,11 +138,11 @@ static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsi
     bool has = until > hm_wall_ms();
     *count = 0;
     if (!record) { /* a certificate may have been imported */
-        bool is_alone = sealed && !hm_https_find(https, HM_HTTPS_SITE "*.", parent_of(site));
+        bool is_alone = sealed && !hm_https_find(https, HM_HTTPS_SITE "*.", hm_parent_domain(site));
         if (!has) {
             return 0;
         }
-        return is_alone ? until - ADDED_MS : until;
+        return is_alone ? until - HM_UPLOADED_MARGIN_MS : until;
     }
     hm_ms next = hm_orders_read(record->value, count, &words);
     /* Retry immediately if a reload interrupted the order, but only once. */
@@ -180,11 +173,6 @@ static bool is_public(struct hm_bytes site)
     return memchr(site.data, '.', site.size) && !hm_networks_is_private_name(site);
 }
 
-static bool is_wildcard(struct hm_bytes site)
-{
-    return hm_bytes_has_prefix(site, hm_bytes_of_text("*."));
-}
-
 /* Returns true if the CA for `zone` is responsible for the site. An empty zone matches public
  * names; *.ZONE matches that wildcard and ZONE. Invalid names such as ../../x never match,
  * because uacme uses the name as a directory. */
@@ -193,17 +181,15 @@ static bool is_ca_responsible(struct hm_bytes zone, struct hm_bytes site)
     if (!hm_name_is_vhost(site)) {
         return false;
     }
-    if (is_wildcard(zone)) {
-        return hm_bytes_equal(site, is_wildcard(site) ? zone : parent_of(zone));
+    if (hm_is_wildcard(zone)) {
+        return hm_bytes_equal(site, hm_is_wildcard(site) ? zone : hm_parent_domain(zone));
     }
     return zone.size ? hm_text_is_within(site, zone) : is_public(site);
 }
 
-/* Returns true if an automatic wildcard certificate covers the site, and the site has no
- * separate certificate. */
-static bool is_covered(const struct hm_https *https, struct hm_bytes site)
+bool hm_orders_is_covered(const struct hm_https *https, struct hm_bytes site)
 {
-    return !is_wildcard(site) && hm_https_find(https, ON "*.", parent_of(site)) &&
+    return !hm_is_wildcard(site) && hm_https_find(https, ON "*.", hm_parent_domain(site)) &&
            !hm_https_find(https, HM_HTTPS_SITE, site);
 }
 
@@ -211,7 +197,7 @@ static bool is_covered(const struct hm_https *https, struct hm_bytes site)
 static bool has_zone(const struct hm_https *https, struct hm_bytes site)
 {
     while (site.size && !hm_role_record(https->ctx, HM_SCOPE_ZONES, site)) {
-        site = parent_of(site);
+        site = hm_parent_domain(site);
     }
     return site.size;
 }
@@ -224,17 +210,25 @@ const struct hm_module_record *hm_orders_authority(const struct hm_https *https,
     }
     /* Look up each suffix, longest first, because the number of CA records is unbounded. */
     const struct hm_module_record *found =
-        is_wildcard(site) ? NULL : hm_https_find(https, ON "*.", site);
-    for (struct hm_bytes zone = site; !found && zone.size; zone = parent_of(zone)) {
+        hm_is_wildcard(site) ? NULL : hm_https_find(https, ON "*.", site);
+    for (struct hm_bytes zone = site; !found && zone.size; zone = hm_parent_domain(zone)) {
         found = hm_https_find(https, ON, zone);
     }
     return found || !is_public(site) ? found : hm_https_find(https, ON, (struct hm_bytes){0});
 }
 
+/* Like hm_orders_authority, but returns nullptr for a private CA. */
+static const struct hm_module_record *find_acme_ca(const struct hm_https *https,
+                                                   struct hm_bytes site)
+{
+    const struct hm_module_record *authority = hm_orders_authority(https, site);
+    return hm_private_ca_is_selected(authority) ? nullptr : authority;
+}
+
 bool hm_orders_lack_uacme(const struct hm_https *https, struct hm_bytes site)
 {
-    return access(PROGRAM, X_OK) != 0 && !is_covered(https, site) &&
-           hm_orders_authority(https, site);
+    return access(PROGRAM, X_OK) != 0 && !hm_orders_is_covered(https, site) &&
+           find_acme_ca(https, site);
 }
 
 /* ---- the account ---- */
@@ -281,7 +275,9 @@ void hm_orders_export_account(const struct hm_https *https, struct hm_buf *out)
         return;
     }
     for (size_t cursor = 0; (record = hm_https_next(https, ON, &cursor, &zone));) {
-        hm_buf_printf(out, "%.*s ", HM_TEXT(record->value));
+        if (!hm_private_ca_is_selected(record)) {
+            hm_buf_printf(out, "%.*s ", HM_TEXT(record->value));
+        }
     }
     hm_buf_printf(out, "\n%.*s", HM_TEXT(key));
 }
@@ -293,14 +289,14 @@ static void preview_orders(const struct hm_https *https, uint64_t token, struct 
     struct hm_bytes site;
     for (size_t cursor = 0;
          names.size < NAMES_BYTES && hm_https_next(https, HM_HTTPS_VHOST, &cursor, &site);) {
-        if (is_ca_responsible(zone, site) && !(is_wildcard(site) && is_wildcard(zone))) {
+        if (is_ca_responsible(zone, site) && !(hm_is_wildcard(site) && hm_is_wildcard(zone))) {
             hm_buf_printf(&names, "\n  %.*s%s", HM_TEXT(site),
-                          is_wildcard(site) && !hm_https_find(https, ON, site)
+                          hm_is_wildcard(site) && !hm_https_find(https, ON, site)
                               ? ": skipped, because a wildcard certificate requires `--wildcard`"
                               : "");
         }
     }
-    if (is_wildcard(zone)) {
+    if (hm_is_wildcard(zone)) {
         hm_buf_printf(&names, "\n  %.*s", HM_TEXT(zone));
     }
     hm_module_reply(https->ctx, token, &(struct hm_reply){.body = hm_buf_view(&names)});
@@ -342,7 +338,7 @@ bool hm_orders_has_previous_issuer(const struct hm_https *https, struct hm_bytes
                                    hm_ms until_ms)
 {
     const struct hm_module_record *issuer = hm_https_find(https, HM_HTTPS_ISSUER, site);
-    const struct hm_module_record *authority = hm_orders_authority(https, site);
+    const struct hm_module_record *authority = find_acme_ca(https, site);
     char text[64];
     unsigned long long recorded_until_ms;
     unsigned long long ca_hash;
@@ -358,8 +354,8 @@ bool hm_orders_has_previous_issuer(const struct hm_https *https, struct hm_bytes
 static const char *check_zone(struct hm_bytes zone, struct hm_bytes url)
 {
     static const char own[] = "letsencrypt.org";
-    if (is_wildcard(zone)) {
-        zone = parent_of(zone);
+    if (hm_is_wildcard(zone)) {
+        zone = hm_parent_domain(zone);
     }
     if (!hm_name_is_domain(zone)) {
         return "invalid zone: expected a domain name such as corp.internal";
@@ -386,6 +382,8 @@ void hm_orders_switch(struct hm_https *https, const struct hm_role_request *requ
     const char *wrong = NULL;
     if (request->body.size > SWITCH_MAX) {
         wrong = "the ACME directory URL is too long";
+    } else if (hm_text_is(url, HM_PRIVATE_AUTHORITY)) {
+        wrong = "the ACME directory must be a URL";
     } else if (!is_off && zone.size) {
         wrong = check_zone(zone, url);
     }
@@ -403,7 +401,7 @@ void hm_orders_switch(struct hm_https *https, const struct hm_role_request *requ
             "uacme on every nginx machine");
     } else if (!is_off && !hm_https_is_ready(https, request->token)) {
         return;
-    } else if (!is_off && is_wildcard(zone) && !has_zone(https, zone)) {
+    } else if (!is_off && hm_is_wildcard(zone) && !has_zone(https, zone)) {
         hm_https_refuse(https, request->token, HM_NOT_FOUND,
                         "cannot obtain a wildcard certificate: the DNS-01 challenge requires this "
                         "cluster's DNS servers to serve the zone. Run `hivemind dns zones` to list "
@@ -441,7 +439,7 @@ void hm_orders_renew(struct hm_https *https, const struct hm_role_request *reque
         hm_https_change(HM_HTTPS_ORDER, site, hm_bytes_of_text("+0 0"), &arena);
     site.data = change.key.data + strlen(HM_HTTPS_ORDER); /* the key has the site in lower case */
     if (!hm_https_find(https, HM_HTTPS_ORDER, site) || !hm_orders_authority(https, site) ||
-        (!is_wildcard(site) && !hm_module_vhost(https->ctx, site, &service))) {
+        (!hm_is_wildcard(site) && !hm_module_vhost(https->ctx, site, &service))) {
         hm_https_refuse(
             https, request->token, HM_NOT_FOUND,
             "cannot renew the certificate: automatic HTTPS does not manage this site. Replace the "
@@ -523,7 +521,7 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
     order->write = 0;
     orders->next = 0; /* after a failed claim, other orders may start */
     struct hm_bytes site = hm_bytes_of_text(order->site);
-    const struct hm_module_record *authority = hm_orders_authority(https, site);
+    const struct hm_module_record *authority = find_acme_ca(https, site);
     snprintf(order->directory, sizeof order->directory, "/dev/shm/hivemind-acme-XXXXXX");
     if (answer->status != HM_OK || !authority || !read_account(https, &key)) {
         order->directory[0] = 0;
@@ -743,12 +741,10 @@ bool hm_orders_is_wanted(const struct hm_https *https, struct hm_bytes site)
     struct hm_name service;
     /* A wildcard certificate also covers the zone apex, and is renewed for both. */
     return hm_module_vhost(https->ctx, site, &service) ||
-           hm_https_find(https, ON "*.", is_wildcard(site) ? parent_of(site) : site);
+           hm_https_find(https, ON "*.", hm_is_wildcard(site) ? hm_parent_domain(site) : site);
 }
 
-/* Removes the certificate and order of a site that has had no service for days, so that
- * transient names do not use up the limit. The certificate is ordered again if the site returns. */
-static void forget_site(const struct hm_https *https)
+void hm_orders_forget_site(const struct hm_https *https)
 {
     const struct hm_module_record *record;
     struct hm_bytes site;
@@ -788,8 +784,8 @@ static bool choose_order(struct hm_https *https, struct hm_acme_order *chosen)
             cursor = 0;
             continue;
         }
-        if (is_wildcard(site) != (*kind != 0) || is_covered(https, site) ||
-            !(authority = hm_orders_authority(https, site))) {
+        if (hm_is_wildcard(site) != (*kind != 0) || hm_orders_is_covered(https, site) ||
+            !(authority = find_acme_ca(https, site))) {
             continue;
         }
         struct hm_order_source source = describe_source(https, authority);
@@ -821,7 +817,7 @@ static void claim_order(struct hm_https *https, struct hm_acme_order *order)
     struct hm_acme_orders *orders = &https->orders;
     struct hm_acme_order chosen = {0};
     HM_LOCAL_KEY(key);
-    forget_site(https);
+    hm_orders_forget_site(https);
     if (!read_account(https, &key)) {
         /* A CA that rejected the former account was recorded as unreachable. */
         memset(orders->silent_until, 0, sizeof orders->silent_until);

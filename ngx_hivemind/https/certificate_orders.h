@@ -17,6 +17,9 @@
 
 #include "ngx_hivemind/https/certificate_records.h"
 
+/* Automatic HTTPS replaces an uploaded certificate this long before its expiry. */
+constexpr hm_ms HM_UPLOADED_MARGIN_MS = 3'600'000;
+
 /* Call at least once a second while this node has the secret and all records. */
 void hm_orders_tick(struct hm_https *https);
 /* Call from the `written` hook. */
@@ -27,6 +30,12 @@ void hm_orders_stop(struct hm_https *https);
 bool hm_orders_answered(struct hm_https *https, uint64_t request_id, const struct hm_reply *reply);
 /* Returns true if a service or an automatic wildcard certificate needs the site's certificate. */
 bool hm_orders_is_wanted(const struct hm_https *https, struct hm_bytes site);
+/* Removes the certificate and order of one site that has had no service for days, so that transient
+ * names do not use up the limit. The certificate is ordered again if the site returns. */
+void hm_orders_forget_site(const struct hm_https *https);
+/* Returns true if an automatic wildcard certificate covers the site, and the site has no separate
+ * certificate. */
+bool hm_orders_is_covered(const struct hm_https *https, struct hm_bytes site);
 /* Returns the change that records the CA of the order, whose certificate expires at the
  * Unix time `until_ms`. The change points into `arena`. */
 struct hm_module_change hm_orders_record_issuer(const struct hm_acme_order *order, hm_ms until_ms,
@@ -41,7 +50,7 @@ void hm_orders_export_account(const struct hm_https *https, struct hm_buf *out);
 /* Appends the external account binding, which is stored encrypted after the `#` of the CA's URL.
  * Returns false if a binding exists but cannot be decrypted. */
 bool hm_orders_read_binding(const struct hm_https *https, struct hm_bytes url, struct hm_buf *out);
-/* Returns true if the site uses automatic certificates, but uacme is not installed on this node. */
+/* Returns true if the site uses an ACME CA, but uacme is not installed on this node. */
 bool hm_orders_lack_uacme(const struct hm_https *https, struct hm_bytes site);
 /* Returns the record with the CA for a site (longest matching zone), or NULL. */
 const struct hm_module_record *hm_orders_authority(const struct hm_https *https,

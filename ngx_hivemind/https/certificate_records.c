@@ -1,6 +1,10 @@
 #include "ngx_hivemind/https/certificate_records.h"
 
+#include "core/wire/feature.h"
 #include "ngx_hivemind/https/certificate_orders.h"
+#include "ngx_hivemind/https/private_ca.h"
+#include "ngx_hivemind/https/private_ca_requests.h"
+#include "ngx_hivemind/https/private_orders.h"
 #include "ngx_hivemind/protocol/requests.h"
 #include "ngx_hivemind/routing/load_balancer.h"
 
@@ -207,6 +211,30 @@ static void reencrypt_served_certificate(const struct hm_https *https, struct hm
     }
 }
 
+/* Returns true if automatic HTTPS redirects the site, given that no private CA has issued its
+ * certificate. */
+static bool is_redirected_by_zone(const struct hm_https *https, struct hm_bytes site)
+{
+    const struct hm_module_record *authority = hm_orders_authority(https, site);
+    struct hm_private_ca ca;
+    if (hm_private_ca_find_selected(https, authority, &ca)) {
+        return hm_https_find(https, HM_HTTPS_TRUSTED, ca.zone);
+    }
+    return authority;
+}
+
+/* Returns true if HTTP is redirected for a site with a certificate. */
+static bool is_redirected(const struct hm_https *https, struct hm_bytes site)
+{
+    struct hm_private_ca issuer;
+    /* The certificate may outlast its CA's selection, and devices may still lack that root. */
+    if (hm_private_ca_find_issuer(https, site, &issuer) &&
+        !hm_https_find(https, HM_HTTPS_TRUSTED, issuer.zone)) {
+        return false;
+    }
+    return is_redirected_by_zone(https, site) || hm_https_find(https, HM_HTTPS_REDIRECT, site);
+}
+
 /* Writes a certificate to the table, with the time from which its site can be HTTPS-only. */
 static void show_site(const struct hm_https *https, struct hm_bytes site,
                       const struct hm_module_record *record)
@@ -216,7 +244,7 @@ static void show_site(const struct hm_https *https, struct hm_bytes site,
     struct hm_route_key key;
     struct hm_name before = {0}, since = {0};
     (void)!hm_balance_find_vhost(https->writer->table, HM_ROUTE_CERTIFICATE, site, &before);
-    if (https->uses_certificates && hm_orders_authority(https, site)) {
+    if (https->uses_certificates && is_redirected(https, site)) {
         char now[24];
         hm_ms now_ms = hm_wall_ms();
         snprintf(now, sizeof now, "%llu", (unsigned long long)now_ms);
@@ -279,15 +307,18 @@ void hm_https_tick(struct hm_https *https)
         1 + HM_SUM(scopes, HM_COUNT(scopes), scope, hm_module_scope_version(records, scope));
     if (version != https->version) {
         show_proofs(https);
+        hm_private_ca_publish_roots(https);
         delete_stale_challenge(https);
         if (https->secret.is_ready) {
             show_sites(https, &reading);
         }
         https->version = version;
         https->orders.next = 0;
+        https->private_orders.search_at = 0;
     }
     if (https->secret.is_ready) {
         hm_orders_tick(https);
+        hm_private_orders_tick(https);
     }
 }
 
@@ -303,6 +334,21 @@ void hm_https_refuse(const struct hm_https *https, uint64_t token, enum hm_statu
                     &(struct hm_reply){.status = status, .reason = hm_bytes_of_text(why)});
 }
 
+bool hm_https_has_level_13(const struct hm_https *https, uint64_t token)
+{
+    if (!hm_module_has_state(https->ctx)) {
+        hm_https_refuse(https, token, HM_BUSY, "nginx is still starting: try again");
+        return false;
+    }
+    bool has_level = hm_module_feature(https->ctx) >= HM_FEATURE_3_0;
+    if (!has_level) {
+        hm_https_refuse(https, token, HM_WRONG_FEATURE,
+                        "this option requires feature level 13. Upgrade all nodes to release 3.0, "
+                        "and finish the upgrade; see `hivemind help upgrade`");
+    }
+    return has_level;
+}
+
 bool hm_https_is_ready(struct hm_https *https, uint64_t token)
 {
     bool is_ready = hm_shared_secret_want(&https->secret, https->ctx);
@@ -310,8 +356,9 @@ bool hm_https_is_ready(struct hm_https *https, uint64_t token)
         hm_https_refuse(https, token, HM_BUSY, /* the CLI retries on HM_BUSY */
                         "the nginx nodes do not have the certificate encryption key yet: try "
                         "again. If all nodes that had the key are permanently lost, first remove "
-                        "the certificates that `hivemind https list` shows as not readable, and "
-                        "run `hivemind https off` if the CA uses external account binding");
+                        "the certificates that `hivemind https list` shows as not readable, "
+                        "run `hivemind https off` if the CA uses external account binding, and "
+                        "`hivemind https root --delete` if the CA is private");
     }
     return is_ready;
 }
@@ -410,9 +457,61 @@ static void warn_of_earlier_expiry(const struct hm_https *https,
     }
 }
 
+enum redirect_change : uint8_t { REDIRECT_KEEP, REDIRECT_START, REDIRECT_END };
+
+/* Stores the changes of the sites' redirect records in `changes`, and returns their number. Tells
+ * the command whether all sites will be redirected. */
+static size_t change_redirects(struct hm_https *https, const struct hm_certificate_names *names,
+                               enum redirect_change change, struct hm_module_change *changes,
+                               struct hm_arena *arena)
+{
+    size_t count = 0;
+    bool redirects_all = true;
+    for (size_t i = 0; i < names->count; i++) {
+        struct hm_bytes name = hm_bytes_of_text(names->names[i]);
+        bool had_record = hm_https_find(https, HM_HTTPS_REDIRECT, name);
+        bool has_record = change == REDIRECT_KEEP ? had_record : change == REDIRECT_START;
+        if (has_record || had_record) {
+            changes[count++] = hm_https_change(HM_HTTPS_REDIRECT, name,
+                                               hm_bytes_of_text(has_record ? "yes" : ""), arena);
+        }
+        redirects_all = redirects_all && (has_record || is_redirected_by_zone(https, name));
+    }
+    hm_buf_set(&https->reply_body,
+               hm_bytes_of_text(redirects_all ? HM_NGINX_REDIRECT_ON : HM_NGINX_REDIRECT_OFF));
+    return count;
+}
+
+/* Stores the encrypted certificate under each name, and replies to `token`. `renewal` is the value
+ * of the order records. */
+static void store_certificate(struct hm_https *https, uint64_t token,
+                              const struct hm_certificate_names *names, struct hm_bytes sealed,
+                              struct hm_bytes renewal, enum redirect_change redirect,
+                              const struct hm_module_change *issuer)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_module_change changes[3 * HM_CERTIFICATE_NAMES_MAX + 1];
+    size_t count = names->count;
+    for (size_t i = 0; i < names->count; i++) {
+        struct hm_bytes name = hm_bytes_of_text(names->names[i]);
+        changes[i] = hm_https_change(HM_HTTPS_SITE, name, sealed, &arena);
+        changes[count++] = hm_https_change(HM_HTTPS_ORDER, name, renewal, &arena);
+    }
+    count += change_redirects(https, names, redirect, changes + count, &arena);
+    if (issuer) {
+        changes[count++] = *issuer;
+    }
+    size_t written = 0;
+    for (; count - written > CHANGES_MAX; written += names->count) {
+        (void)hm_https_write_if_same(https, hm_bytes_of_text(HM_SHARED_SECRET_RECORD),
+                                     changes + written, names->count);
+    }
+    hm_https_write(https, token, changes + written, count - written);
+}
+
 /* Adds a certificate, and replies to `token`. `order` is nullptr for an uploaded certificate. */
 static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint64_t token,
-                            const struct hm_acme_order *order)
+                            const struct hm_acme_order *order, enum redirect_change redirect)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, next);
@@ -420,7 +519,6 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     HM_LOCAL(hm_buf, from_scratch);
     HM_LOCAL_KEY(text);
     HM_LOCAL(hm_certificate, certificate);
-    struct hm_module_change changes[2 * HM_CERTIFICATE_NAMES_MAX + 1];
     struct hm_buf *reply_text = &https->reply_text;
     struct hm_certificate_details details;
     struct hm_certificate_names names = {0};
@@ -492,23 +590,14 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     hm_buf_append_text(
         reply_text, reply_text->size > size_without_warnings ? ". The certificate is for" : " for");
     for (size_t i = 0; i < names.count; i++) {
-        struct hm_bytes name = hm_bytes_of_text(names.names[i]);
         hm_buf_printf(reply_text, "%s %s", i ? "," : "", names.names[i]);
-        changes[i] = hm_https_change(HM_HTTPS_SITE, name, hm_buf_view(&from_scratch), &arena);
-        changes[names.count + i] =
-            hm_https_change(HM_HTTPS_ORDER, name, hm_buf_view(&next), &arena);
     }
-    size_t count = 2 * names.count;
-    size_t written = 0;
+    struct hm_module_change issuer = {};
     if (order) {
-        changes[count++] = hm_orders_record_issuer(order, details.until_ms, &arena);
+        issuer = hm_orders_record_issuer(order, details.until_ms, &arena);
     }
-    if (count > CHANGES_MAX) {
-        written = names.count;
-        (void)hm_https_write_if_same(https, hm_bytes_of_text(HM_SHARED_SECRET_RECORD), changes,
-                                     names.count);
-    }
-    hm_https_write(https, token, changes + written, count - written);
+    store_certificate(https, token, &names, hm_buf_view(&from_scratch), hm_buf_view(&next),
+                      redirect, order ? &issuer : nullptr);
 }
 
 void hm_https_add_ordered(struct hm_https *https, const struct hm_acme_order *order,
@@ -517,7 +606,7 @@ void hm_https_add_ordered(struct hm_https *https, const struct hm_acme_order *or
     HM_LOCAL(hm_buf, sealed);
     hm_https_seal(https, text, &sealed);
     hm_buf_clear(&https->reply_text);
-    add_certificate(https, hm_buf_view(&sealed), 0, order);
+    add_certificate(https, hm_buf_view(&sealed), 0, order, REDIRECT_END);
 }
 
 static void remove_certificate(struct hm_https *https, const struct hm_role_request *request)
@@ -528,6 +617,7 @@ static void remove_certificate(struct hm_https *https, const struct hm_role_requ
         hm_https_change(site.size ? HM_HTTPS_SITE : HM_HTTPS_ACCOUNT, site, (struct hm_bytes){0},
                         &arena),
         hm_https_change(HM_HTTPS_ISSUER, site, (struct hm_bytes){0}, &arena),
+        hm_https_change(HM_HTTPS_REDIRECT, site, (struct hm_bytes){0}, &arena),
         hm_https_change(HM_HTTPS_ORDER, site, (struct hm_bytes){0}, &arena)};
     if (site.size && !hm_https_find(https, HM_HTTPS_SITE, site) &&
         !hm_https_find(https, HM_HTTPS_ORDER, site)) {
@@ -569,7 +659,8 @@ static void export_certificate(const struct hm_https *https, const struct hm_rol
 void hm_https_on_request(struct hm_https *https, const struct hm_role_request *request)
 {
     uint8_t public_half[HM_SHARED_SECRET_BYTES];
-    bool changes = request->number >= HM_NGINX_REQUEST_ADD;
+    bool changes =
+        request->number >= HM_NGINX_REQUEST_ADD && request->number != HM_NGINX_REQUEST_ROOTS;
     if (hm_shared_secret_on_request(&https->secret, https->ctx, request)) {
         return;
     }
@@ -581,6 +672,7 @@ void hm_https_on_request(struct hm_https *https, const struct hm_role_request *r
     }
     if (!https->write) {
         hm_buf_clear(&https->reply_text);
+        hm_buf_clear(&https->reply_body);
     } else if (changes) {
         hm_https_refuse(https, request->token, HM_BUSY,
                         "another certificate change is in progress: try again");
@@ -591,7 +683,22 @@ void hm_https_on_request(struct hm_https *https, const struct hm_role_request *r
     } else if (request->number == HM_NGINX_REQUEST_EXPORT) {
         export_certificate(https, request);
     } else if (request->number == HM_NGINX_REQUEST_ADD) {
-        add_certificate(https, request->body, request->token, nullptr);
+        add_certificate(https, request->body, request->token, nullptr, REDIRECT_KEEP);
+    } else if (request->number == HM_NGINX_REQUEST_ADD_UNREDIRECTED) {
+        add_certificate(https, request->body, request->token, nullptr, REDIRECT_END);
+    } else if (request->number == HM_NGINX_REQUEST_ADD_REDIRECTED) {
+        if (hm_https_has_level_13(https, request->token)) {
+            add_certificate(https, request->body, request->token, nullptr, REDIRECT_START);
+        }
+    } else if (request->number == HM_NGINX_REQUEST_ROOTS) {
+        hm_private_ca_list(https, request->token);
+    } else if (request->number == HM_NGINX_REQUEST_PRIVATE_PREVIEW ||
+               request->number == HM_NGINX_REQUEST_PRIVATE_ON) {
+        hm_private_ca_enable(https, request);
+    } else if (request->number == HM_NGINX_REQUEST_KEEP_ROOT) {
+        hm_private_ca_keep(https, request);
+    } else if (request->number == HM_NGINX_REQUEST_DELETE_ROOT) {
+        hm_private_ca_delete(https, request);
     } else if (request->number == HM_NGINX_REQUEST_REMOVE) {
         remove_certificate(https, request);
     } else if (request->number == HM_NGINX_REQUEST_RENEW) {
@@ -608,16 +715,27 @@ void hm_https_on_request(struct hm_https *https, const struct hm_role_request *r
 void hm_https_written(struct hm_https *https, uint64_t write, const struct hm_reply *answer)
 {
     hm_orders_written(https, write, answer);
+    if (write == https->private_orders.write) {
+        https->private_orders.write = 0;
+    }
     if (!hm_shared_secret_written(&https->secret, write) && write == https->write) {
         struct hm_reply reply = *answer;
         reply.reason = answer->status == HM_OK ? hm_buf_view(&https->reply_text) : answer->reason;
+        if (answer->status == HM_OK) {
+            reply.body = hm_buf_view(&https->reply_body);
+        }
+        if ((answer->status == HM_CONFLICT && https->retry != HM_HTTPS_RETRY_NEVER) ||
+            (answer->status == HM_OK && https->retry == HM_HTTPS_RETRY_ALWAYS)) {
+            reply.status = HM_BUSY;
+        }
+        https->retry = HM_HTTPS_RETRY_NEVER;
         https->write = 0;
         hm_module_reply(https->ctx, https->token, &reply);
     }
 }
 
-/* Returns true if `has` cannot decrypt an irreplaceable secret: an imported certificate or an
- * external account binding. */
+/* Returns true if `has` cannot decrypt an irreplaceable secret: an imported certificate, an
+ * external account binding, or the key of a private CA. */
 static bool misses_added(const struct hm_shared_secret *has, const struct hm_module_ctx *ctx)
 {
     struct hm_https https = {.ctx = (struct hm_module_ctx *)ctx, .secret = *has};
@@ -633,6 +751,10 @@ static bool misses_added(const struct hm_shared_secret *has, const struct hm_mod
     for (size_t cursor = 0; (record = hm_https_next(&https, HM_HTTPS_ON, &cursor, &site));) {
         HM_LOCAL_KEY(binding);
         misses = misses || !hm_orders_read_binding(&https, record->value, &binding);
+    }
+    struct hm_private_ca ca;
+    for (size_t cursor = 0; hm_private_ca_next(&https, &cursor, &ca);) {
+        misses = misses || !hm_private_ca_is_readable(&https, &ca);
     }
     sodium_memzero(&https, sizeof https);
     return misses;
@@ -651,6 +773,7 @@ void hm_https_start(struct hm_https *https, struct hm_module_ctx *ctx)
                                .secret = {.kind = &kind, .wanted = https->uses_certificates},
                                .writer = https->writer,
                                .uses_certificates = https->uses_certificates,
-                               .reply_text = https->reply_text};
+                               .reply_text = https->reply_text,
+                               .reply_body = https->reply_body};
     hm_shared_secret_start(&https->secret, ctx);
 }

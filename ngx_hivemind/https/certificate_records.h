@@ -3,7 +3,8 @@
  *
  * The record "site NAME" in scope `nginx.https` holds the PEM text and private key, encrypted for a
  * key pair whose secret key only nginx nodes have (core/role_support/shared_secret.h). The record
- * "secret" holds the public key. See certificate_orders.h for the other records. */
+ * "secret" holds the public key. Since feature level 13, the record "redirect NAME" redirects HTTP
+ * for an uploaded certificate. See certificate_orders.h and private_ca.h for the other records. */
 #pragma once
 
 #include "core/role_support/clock_check.h"
@@ -25,6 +26,18 @@ struct hm_acme_orders {
     hm_ms silent_until[16];
 };
 
+struct hm_private_orders {
+    uint64_t write;  /* id of the pending write of certificates; 0: none */
+    hm_ms search_at; /* when to search for due sites, unless the records change */
+};
+
+/* When the reply to a write is HM_BUSY, which makes the command repeat its request. */
+enum hm_https_retry : uint8_t {
+    HM_HTTPS_RETRY_NEVER,
+    HM_HTTPS_RETRY_CONFLICT, /* another node has changed the records first */
+    HM_HTTPS_RETRY_ALWAYS,   /* likewise, and after success, because further steps remain */
+};
+
 struct hm_https {
     struct hm_module_ctx *ctx;
     struct hm_shared_secret secret;
@@ -36,7 +49,10 @@ struct hm_https {
     uint64_t write; /* id of the pending write; 0: none */
     uint64_t token;
     struct hm_buf reply_text;
+    struct hm_buf reply_body;
+    enum hm_https_retry retry;
     struct hm_acme_orders orders;
+    struct hm_private_orders private_orders;
     struct hm_clock_check clock; /* a node with a skewed clock orders no certificates */
 };
 
@@ -47,7 +63,8 @@ struct hm_https {
 #define HM_HTTPS_CHALLENGES_SCOPE "nginx" HM_CHALLENGES_SCOPE_SUFFIX
 #define HM_HTTPS_FEDERATION_ROLE  "dc"
 
-#define HM_HTTPS_SITE "site "
+#define HM_HTTPS_SITE     "site "
+#define HM_HTTPS_REDIRECT "redirect "
 /* Key prefix; certificate_orders.h describes this record kind and the next. */
 #define HM_HTTPS_ORDER   "order "
 #define HM_HTTPS_ISSUER  "issuer "
@@ -99,6 +116,8 @@ bool hm_https_has_room(const struct hm_https *https, size_t more);
 /* Returns true if the encryption key is available. Otherwise starts creating or fetching the
  * key, and rejects the command. */
 bool hm_https_is_ready(struct hm_https *https, uint64_t token);
+/* Returns true if the cluster has feature level 13. Otherwise rejects the command. */
+[[nodiscard]] bool hm_https_has_level_13(const struct hm_https *https, uint64_t token);
 void hm_https_refuse(const struct hm_https *https, uint64_t token, enum hm_status status,
                      const char *why);
 /* Replies with a JSON list of all sites, their certificates and their orders. */

@@ -2,6 +2,9 @@
  * the web UI. */
 #include "ngx_hivemind/https/certificate_expiry.h"
 #include "ngx_hivemind/https/certificate_orders.h"
+#include "ngx_hivemind/https/certificate_signing.h"
+#include "ngx_hivemind/https/private_ca.h"
+#include "ngx_hivemind/https/private_orders.h"
 #include "ngx_hivemind/protocol/requests.h"
 
 #include <hivemind/system.h>
@@ -10,7 +13,8 @@
 
 #include <string.h>
 
-#define STATE_UNUSED "unused: no service has this virtual host"
+#define STATE_UNUSED      "unused: no service has this virtual host"
+#define PRIVATE_CA_ADVICE "hivemind help private-ca"
 
 static bool is_announced(const struct hm_https *https, struct hm_bytes site)
 {
@@ -137,11 +141,13 @@ struct problem_codes {
     bool is_unreadable;
     bool is_only_expiring;
     bool is_overdue;
+    bool has_private_ca;
 };
 
-/* Appends a site to `list`. `fix` is a command, or "" if no action is needed. */
-static void list_site(json_t *list, struct hm_bytes site, const char *issuer, hm_ms until_ms,
-                      struct hm_buf *state, const char *fix, struct problem_codes codes)
+/* Appends a site to `list`, and returns its entry. `fix` is a command, or "" if no action is
+ * needed. */
+static json_t *list_site(json_t *list, struct hm_bytes site, const char *issuer, hm_ms until_ms,
+                         struct hm_buf *state, const char *fix, struct problem_codes codes)
 {
     json_t *entry =
         json_pack("{s:s%, s:s, s:s%, s:s, s:s, s:I}", "site", site.data, site.size, "issuer",
@@ -149,13 +155,44 @@ static void list_site(json_t *list, struct hm_bytes site, const char *issuer, hm
                   "state", hm_buf_text(state), "fix", fix, "ends", (json_int_t)(until_ms / 1000));
     if (*fix) {
         json_object_set_new(entry, "details",
-                            json_pack("{s:b, s:b, s:b, s:b}", HM_CERTIFICATE_KEY_LACKS_UACME,
+                            json_pack("{s:b, s:b, s:b, s:b, s:b}", HM_CERTIFICATE_KEY_LACKS_UACME,
                                       codes.lacks_uacme, HM_CERTIFICATE_KEY_UNREADABLE,
                                       codes.is_unreadable, HM_CERTIFICATE_KEY_ONLY_EXPIRING,
                                       codes.is_only_expiring, HM_CERTIFICATE_KEY_OVERDUE,
-                                      codes.is_overdue));
+                                      codes.is_overdue, HM_CERTIFICATE_KEY_PRIVATE_CA,
+                                      codes.has_private_ca));
     }
     json_array_append_new(list, entry);
+    return entry;
+}
+
+/* Adds the root to the entry of a certificate that a private CA has issued. */
+static void describe_root(const struct hm_https *https, struct hm_bytes site, json_t *entry)
+{
+    struct hm_private_ca ca;
+    char fingerprint[HM_FINGERPRINT_TEXT_BYTES];
+    if (hm_private_ca_find_issuer(https, site, &ca)) {
+        hm_signing_format_fingerprint(ca.root, fingerprint);
+        json_object_set_new(
+            entry, HM_CERTIFICATE_KEY_ROOT,
+            json_pack("{s:s, s:b}", "fingerprint", fingerprint, "exposed", ca.is_exposed));
+    }
+}
+
+/* Lists a site without a certificate, if its private CA cannot issue the certificate. */
+static void list_private_site(const struct hm_https *https, struct hm_bytes site, json_t *list)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, state);
+    if (hm_private_orders_find_served(https, site, &arena).size) {
+        return;
+    }
+    const char *obstacle = hm_private_orders_find_obstacle(https, site);
+    if (obstacle) {
+        hm_buf_append_text(&state, obstacle);
+        list_site(list, site, "", 0, &state, PRIVATE_CA_ADVICE,
+                  (struct problem_codes){.has_private_ca = true});
+    }
 }
 
 /* The certificate that was decrypted last. A zeroed struct is valid. */
@@ -208,11 +245,17 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
                          hm_orders_authority(https, site);
         }
         codes.lacks_uacme = !is_healthy && hm_orders_lack_uacme(https, site);
+        codes.has_private_ca = !is_healthy && hm_https_find(https, HM_HTTPS_ORDER, site) &&
+                               hm_private_ca_is_selected(hm_orders_authority(https, site));
         const char *advice = "";
-        if (!is_healthy) {
+        if (codes.has_private_ca) {
+            advice = PRIVATE_CA_ADVICE;
+        } else if (!is_healthy) {
             advice = codes.lacks_uacme ? install : add;
         }
-        list_site(list, site, details.issuer, details.until_ms, &state, advice, codes);
+        describe_root(
+            https, site,
+            list_site(list, site, details.issuer, details.until_ms, &state, advice, codes));
     }
     for (size_t cursor = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &cursor, &site));) {
         HM_LOCAL(hm_buf, state);
@@ -225,6 +268,10 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
     }
     for (size_t cursor = 0; hm_https_next(https, HM_HTTPS_VHOST, &cursor, &site);) {
         HM_LOCAL(hm_buf, state);
+        if (hm_private_ca_is_selected(hm_orders_authority(https, site))) {
+            list_private_site(https, site, list);
+            continue;
+        }
         bool misses = hm_orders_lack_uacme(https, site);
         hm_buf_append_text(&state, misses
                                        ? "not requested: uacme is not installed on this machine"

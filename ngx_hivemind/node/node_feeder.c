@@ -528,7 +528,8 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     if (only->https.writer->changes.count) {
         only->sink.changed(only->sink.context);
     }
-    bool is_ordering = hm_order_slots_are_active(&only->https.orders.slots);
+    bool is_ordering =
+        hm_order_slots_are_active(&only->https.orders.slots) || only->https.private_orders.write;
     only->last_tick_at = now;
     only->next_tick_at = now + (is_ordering ? ORDER_MS : FIGURES_MS);
     hm_module_wake(ctx, only->next_tick_at);
@@ -544,6 +545,13 @@ static const struct hm_request_type requests[] = {
     {HM_NGINX_REQUEST_SITES, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_NGINX_REQUEST_SWITCH, "select CA", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_NGINX_REQUEST_RENEW, "renew", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_ROOTS, "list roots", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_PRIVATE_PREVIEW, "list private sites", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_PRIVATE_ON, "select private CA", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_KEEP_ROOT, "keep root", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_DELETE_ROOT, "delete root", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_ADD_REDIRECTED, "add and redirect", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_ADD_UNREDIRECTED, "add, no redirect", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_NGINX_REQUEST_SITE_RULES, "list site rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_SPLIT, "confirm split", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_POSITION, "confirm position", HM_SENT_BY_MODULE, HM_ACCESS_ANY},

@@ -15,6 +15,7 @@ static const struct hm_doctor_check checks[] = {
     {"nginx-logins", hm_check_nginx_logins, .runs_before = "resolver"},
     {"nginx-proxies", hm_check_nginx_proxies, .runs_before = "resolver"},
     {"certificates", hm_check_certificates, .runs_before = "backups"},
+    {"private-ca", hm_check_private_ca, .runs_before = "backups"},
     {"site-declarations", hm_check_site_declarations, .runs_before = "backups"},
     {"exposed-backends", hm_check_exposed_backends, .runs_before = "backups"},
     {0},

@@ -16,6 +16,7 @@ hm_doctor_run hm_check_nginx_blocks;
 hm_doctor_run hm_check_nginx_logins;
 hm_doctor_run hm_check_nginx_proxies;
 hm_doctor_run hm_check_certificates;
+hm_doctor_run hm_check_private_ca;
 hm_doctor_run hm_check_site_declarations;
 hm_doctor_run hm_check_exposed_backends;
 

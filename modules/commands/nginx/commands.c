@@ -4,6 +4,9 @@
 #include "core/io/os/text_file.h"
 #include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
 #include "core/programs/hivemind/local_system/program.h"
+#include "modules/commands/nginx/https_requests.h"
+#include "modules/commands/nginx/private_ca_commands.h"
+#include "modules/commands/nginx/secrets_backup.h"
 #include "ngx_hivemind/protocol/requests.h"
 
 #include <hivemind/json.h>
@@ -17,44 +20,11 @@
 /* Exceeds the script's 30 s per CA, so that the script can finish and delete the key. */
 #define ACCOUNT_MS 3600000u
 
-/* Connects to the node in this machine's nginx, unless the user has selected a node. Without such a
- * node, the first request connects to the daemon, which forwards it. */
-static void prefer_local_nginx(struct hm_cli *cli)
-{
-    struct hm_invocation *invocation = cli->invocation;
-    const char *path = getenv("HIVEMIND_SOCKET");
-    if (!cli->is_open && !invocation->options.socket && !(path && *path)) {
-        invocation->client = (struct hm_client){.timeout_ms = invocation->options.timeout_ms};
-        cli->is_open = hm_control_find_nginx(&invocation->client.control);
-    }
-}
-
-/* Like hm_cli_request, but prefers the local nginx node. */
-static int send_request(struct hm_cli *cli, uint32_t number, const void *body, size_t size,
-                        struct hm_cli_reply *reply)
-{
-    prefer_local_nginx(cli);
-    return hm_cli_request(cli, number, body, size, 0, reply);
-}
-
-/* Requests a change, and prints the result. */
-static int change_sites(struct hm_cli *cli, enum hm_nginx_request what, const void *body,
-                        size_t size)
-{
-    struct hm_cli_reply answer;
-    int code = send_request(cli, what, body, size, &answer);
-    if (code == EXIT_OK) {
-        hm_cli_print(cli, answer.index ? "%s, committed (log index %llu)" : "%s", answer.reason,
-                     (unsigned long long)answer.index);
-    }
-    return code;
-}
-
 /* Encrypts a secret with the public key of the nginx nodes, because control nodes may relay it. */
 static int seal_secret(struct hm_cli *cli, struct hm_bytes text, struct hm_buf *out)
 {
     struct hm_cli_reply public_key;
-    int code = send_request(cli, HM_NGINX_REQUEST_PUBLIC_KEY, NULL, 0, &public_key);
+    int code = hm_https_send_request(cli, HM_NGINX_REQUEST_PUBLIC_KEY, NULL, 0, &public_key);
     if (code == EXIT_OK && public_key.size == crypto_box_PUBLICKEYBYTES) {
         (void)!crypto_box_seal(hm_buf_extend(out, text.size + crypto_box_SEALBYTES), text.data,
                                text.size, public_key.body);
@@ -62,8 +32,38 @@ static int seal_secret(struct hm_cli *cli, struct hm_bytes text, struct hm_buf *
     return code;
 }
 
+static int add_certificate(struct hm_cli *cli, struct hm_bytes sealed)
+{
+    bool ends_redirect = hm_cli_option(cli, HM_HTTPS_KEY_NO_REDIRECT);
+    enum hm_nginx_request request = HM_NGINX_REQUEST_ADD;
+    if (hm_cli_option(cli, HM_HTTPS_KEY_REDIRECT)) {
+        request = HM_NGINX_REQUEST_ADD_REDIRECTED;
+    } else if (ends_redirect) {
+        request = HM_NGINX_REQUEST_ADD_UNREDIRECTED;
+    }
+    struct hm_cli_reply reply;
+    int code = hm_https_send_request(cli, request, sealed.data, sealed.size, &reply);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    hm_https_print_change(cli, &reply);
+    struct hm_bytes redirect = {reply.body, reply.size};
+    if (!ends_redirect && hm_text_is(redirect, HM_NGINX_REDIRECT_OFF)) {
+        hm_cli_print(cli, "HTTP is not redirected to HTTPS. If all clients trust the certificate, "
+                          "repeat this command with --redirect.");
+    } else if (ends_redirect && hm_text_is(redirect, HM_NGINX_REDIRECT_ON)) {
+        hm_cli_print(cli, "HTTP is still redirected to HTTPS, because automatic HTTPS is enabled "
+                          "for these names.");
+    }
+    return EXIT_OK;
+}
+
 static int run_add(struct hm_cli *cli)
 {
+    int code = hm_https_check_redirect_options(cli);
+    if (code != EXIT_OK) {
+        return code;
+    }
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, sealed);
     const char *file;
@@ -73,9 +73,9 @@ static int run_add(struct hm_cli *cli)
         }
         hm_put_u8(&text, '\n');
     }
-    int code = seal_secret(cli, hm_buf_view(&text), &sealed);
+    code = seal_secret(cli, hm_buf_view(&text), &sealed);
     if (code == EXIT_OK) {
-        code = change_sites(cli, HM_NGINX_REQUEST_ADD, sealed.data, sealed.size);
+        code = add_certificate(cli, hm_buf_view(&sealed));
     }
     sodium_memzero(text.data, text.size);
     return code;
@@ -85,7 +85,7 @@ static int run_list(struct hm_cli *cli)
 {
     static const char *const headings[] = {"SITE", "ISSUER", "UNTIL", "STATE", NULL};
     static const char *const keys[] = {"site", "issuer", "until", "state", NULL};
-    prefer_local_nginx(cli);
+    hm_https_prefer_local_nginx(cli);
     return hm_cli_request_table(cli, HM_NGINX_REQUEST_CERTIFICATES, headings, keys);
 }
 
@@ -95,8 +95,8 @@ static int run_remove_or_renew(struct hm_cli *cli)
     const char *site;
     int code = EXIT_OK;
     for (size_t i = 0; code == EXIT_OK && (site = hm_cli_arg(cli, i)); i++) {
-        code = change_sites(cli, renews ? HM_NGINX_REQUEST_RENEW : HM_NGINX_REQUEST_REMOVE, site,
-                            strlen(site));
+        code = hm_https_request_change(
+            cli, renews ? HM_NGINX_REQUEST_RENEW : HM_NGINX_REQUEST_REMOVE, site, strlen(site));
     }
     return code;
 }
@@ -105,7 +105,7 @@ static int run_export(struct hm_cli *cli)
 {
     const char *site = hm_cli_arg(cli, 0);
     struct hm_cli_reply answer;
-    int code = send_request(cli, HM_NGINX_REQUEST_EXPORT, site, strlen(site), &answer);
+    int code = hm_https_send_request(cli, HM_NGINX_REQUEST_EXPORT, site, strlen(site), &answer);
     for (size_t i = 0; code == EXIT_OK && i < answer.size; i++) {
         char byte = ((const char *)answer.body)[i];
         if (byte) { /* uacme ends some keys with NUL bytes, which are invalid in PEM */
@@ -128,7 +128,7 @@ static int run_account(struct hm_cli *cli)
     struct hm_cli_reply old;
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_program_result, result);
-    int code = send_request(cli, HM_NGINX_REQUEST_EXPORT, "", 0, &old);
+    int code = hm_https_send_request(cli, HM_NGINX_REQUEST_EXPORT, "", 0, &old);
     if (code != EXIT_OK) {
         return code;
     }
@@ -139,7 +139,7 @@ static int run_account(struct hm_cli *cli)
                             "cannot rotate the ACME account: deactivation failed at %s",
                             hm_buf_text(&result.output));
     }
-    code = change_sites(cli, HM_NGINX_REQUEST_REMOVE, "", 0);
+    code = hm_https_request_change(cli, HM_NGINX_REQUEST_REMOVE, "", 0);
     if (code != EXIT_OK && text.size) {
         hm_print_error(
             "the old ACME account was deactivated but not replaced. Certificate requests "
@@ -161,7 +161,7 @@ static const char *read_zone(const struct hm_cli *cli, char out[300])
     return out;
 }
 
-static int run_on(struct hm_cli *cli)
+static int enable_acme(struct hm_cli *cli)
 {
     char text[300];
     const char *zone = read_zone(cli, text);
@@ -193,7 +193,7 @@ static int run_on(struct hm_cli *cli)
         hm_buf_printf(&order, "%02x", sealed.data[i]);
     }
     hm_buf_printf(&order, " %s", zone);
-    code = send_request(cli, HM_NGINX_REQUEST_SITES, order.data, order.size, &sites);
+    code = hm_https_send_request(cli, HM_NGINX_REQUEST_SITES, order.data, order.size, &sites);
     if (code != EXIT_OK) {
         return code;
     }
@@ -217,15 +217,27 @@ static int run_on(struct hm_cli *cli)
               : " that are reachable from the internet (for internal names, use --zone)",
         zone, url, HM_TEXT(names), names.size ? "" : " none");
     return hm_cli_confirm(cli, hm_buf_text(&plan))
-               ? change_sites(cli, HM_NGINX_REQUEST_SWITCH, order.data, order.size)
+               ? hm_https_request_change(cli, HM_NGINX_REQUEST_SWITCH, order.data, order.size)
                : EXIT_FAILED;
+}
+
+static int run_on(struct hm_cli *cli)
+{
+    if (hm_cli_option(cli, HM_HTTPS_KEY_PRIVATE_CA)) {
+        return hm_https_enable_private_ca(cli);
+    }
+    if (hm_cli_option(cli, HM_HTTPS_KEY_REDIRECT) || hm_cli_option(cli, HM_HTTPS_KEY_NO_REDIRECT)) {
+        return hm_cli_usage_error(cli, "--redirect and --no-redirect require --private-ca. With an "
+                                       "ACME CA, HTTP is always redirected");
+    }
+    return enable_acme(cli);
 }
 
 static int run_off(struct hm_cli *cli)
 {
     char zone[300], text[310];
     snprintf(text, sizeof text, "off %s", read_zone(cli, zone));
-    return change_sites(cli, HM_NGINX_REQUEST_SWITCH, text, strlen(text));
+    return hm_https_request_change(cli, HM_NGINX_REQUEST_SWITCH, text, strlen(text));
 }
 
 static const struct hm_cli_option on_options[] = {
@@ -233,6 +245,11 @@ static const struct hm_cli_option on_options[] = {
      "ACME directory URL of the certificate authority (default: Let's Encrypt)"},
     {"eab", 'e', "FILE",
      "File with the external account binding as KEYID:KEY, which CAs such as ZeroSSL require"},
+    {"private-ca", HM_HTTPS_KEY_PRIVATE_CA, nullptr,
+     "Issue the certificates of --zone with the cluster's own CA, whose root each device must "
+     "trust"},
+    {"redirect", HM_HTTPS_KEY_REDIRECT, nullptr, "With --private-ca, redirect HTTP to HTTPS"},
+    {"no-redirect", HM_HTTPS_KEY_NO_REDIRECT, nullptr, "With --private-ca, end that redirect"},
     {"zone", 'z', "ZONE", "Apply only to the virtual hosts in ZONE, which can be an internal zone"},
     {"wildcard", 'w', "ZONE",
      "Use one wildcard certificate for *.ZONE, validated through the cluster's DNS servers"},
@@ -240,11 +257,18 @@ static const struct hm_cli_option on_options[] = {
     {0},
 };
 
+static const struct hm_cli_option add_options[] = {
+    {"redirect", HM_HTTPS_KEY_REDIRECT, nullptr,
+     "Redirect HTTP to HTTPS for all names of the certificate. A later `add` keeps the redirect"},
+    {"no-redirect", HM_HTTPS_KEY_NO_REDIRECT, nullptr, "End that redirect"},
+    {0},
+};
+
 static const struct hm_cli_command all[] = {
-    {"on", .help = "enable automatic certificate issuance and renewal (ACME)",
+    {"on", .help = "enable automatic certificate issuance and renewal",
      .example = "--directory https://ca.corp.internal/acme/directory --zone corp.internal",
      .options = on_options, .run = run_on},
-    {"off", .help = "disable automatic certificate issuance and renewal", .options = on_options + 2,
+    {"off", .help = "disable automatic certificate issuance and renewal", .options = on_options + 5,
      .run = run_off},
     {"add", "FILE..", "add or replace a certificate and its private key",
      "Install a certificate on all nginx instances, for each virtual host that it covers. The "
@@ -252,7 +276,7 @@ static const struct hm_cli_command all[] = {
      "format, in one file or in several. A later certificate for the same virtual host replaces "
      "this certificate without a reload.\vThe private key is encrypted for the nginx nodes. An "
      "attacker who compromises a machine and can act as an nginx instance can read it.",
-     "fullchain.pem privkey.pem", .run = run_add},
+     "fullchain.pem privkey.pem", .options = add_options, .run = run_add},
     {"list", .help = "list certificates and their expiry dates", .run = run_list},
     {"remove", "SITE..", "remove the certificates of virtual hosts", .example = "www.shop.example",
      .run = run_remove_or_renew},
@@ -262,8 +286,17 @@ static const struct hm_cli_command all[] = {
      .run = run_account},
     {"renew", "SITE..", "renew certificates now; the old ones are served until then",
      .example = "www.shop.example", .run = run_remove_or_renew}};
-static const struct hm_cli_command *const list[] = {&all[0], &all[1], &all[2], &all[3], &all[4],
-                                                    &all[5], &all[6], &all[7], NULL};
+static const struct hm_cli_command *const list[] = {&all[0],
+                                                    &all[1],
+                                                    &all[2],
+                                                    &all[3],
+                                                    &all[4],
+                                                    &all[5],
+                                                    &all[6],
+                                                    &all[7],
+                                                    &hm_https_root_command,
+                                                    &hm_https_backup_command,
+                                                    NULL};
 
 const struct hm_commands hm_nginx_commands = {.abi = HM_ABI,
                                               .name = "https",

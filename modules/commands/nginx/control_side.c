@@ -159,11 +159,31 @@ static bool has_added_certificate(const struct hm_module_ctx *ctx)
     return false;
 }
 
+static bool has_private_ca(const struct hm_module_ctx *ctx)
+{
+    const struct hm_module_record *record;
+    for (size_t cursor = 0; (record = hm_role_next_record(ctx, CERTIFICATE_SCOPE, &cursor));) {
+        if (hm_bytes_has_prefix(record->key, hm_bytes_of_text("ca "))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void advise_rotation(struct hm_module_ctx *ctx, bool, struct hm_revocation_advice *advice)
 {
     advice->is_automatic = true;
     if (has_added_certificate(ctx)) {
         hm_buf_append_text(&advice->rotate_now, "added certificates (`hivemind https add`)");
+    }
+    if (has_private_ca(ctx)) {
+        hm_buf_printf(&advice->rotate_now,
+                      "%sthe root of the private CA (`hivemind help private-ca`)",
+                      advice->rotate_now.size ? ", " : "");
+        hm_buf_append_text(&advice->later,
+                           "The machine can impersonate every name in the zone of the private CA "
+                           "until you replace the root. If the machine was not compromised, run "
+                           "`hivemind https root --keep` instead.");
     }
 }
 

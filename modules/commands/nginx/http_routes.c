@@ -34,11 +34,15 @@ static const struct hm_http_path paths[] = {
      .permission = HM_HTTP_READ,
      .help =
          "List the TLS certificates, as `hivemind https list` does. `ends` is the expiry in Unix "
-         "seconds, or 0 if there is no certificate yet. `fix` is a command if you must act",
+         "seconds, or 0 if there is no certificate yet. `fix` is a command if you must act. A "
+         "certificate of a private CA has `root`, with its SHA-256 `fingerprint`; `exposed` is "
+         "true if a revoked machine has the CA's key",
      .example = "$URL/nginx/certificates",
-     .response =
-         "[{\"site\": \"shop.corp.internal\", \"issuer\": \"Corp CA\", \"until\": \"2027-03-01\", "
-         "\"state\": \"served\", \"fix\": \"\", \"ends\": 1803859200}]"},
+     .response = "[{\"site\": \"shop.corp.internal\", \"issuer\": \"Hivemind private CA\", "
+                 "\"until\": \"2027-03-01\", "
+                 "\"state\": \"served\", \"fix\": \"\", \"ends\": 1803859200, "
+                 "\"root\": {\"fingerprint\": \"3F:9A:...\", \"exposed\": false}}]",
+     .optional_keys = "root"},
     {0},
 };
 

@@ -417,7 +417,9 @@ static void probe_certificates(struct hm_doctor *doctor, const json_t *sites)
 static void suggest_certificate_fix(struct hm_doctor *doctor, const json_t *site)
 {
     const json_t *details = json_object_get(site, "details");
-    if (json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_LACKS_UACME))) {
+    if (json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_PRIVATE_CA))) {
+        hm_doctor_fix(doctor, "hivemind help private-ca");
+    } else if (json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_LACKS_UACME))) {
         hm_doctor_fix_composed(doctor, "%s uacme  # on each machine with nginx",
                                hm_package_find_install_command());
     } else if (json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_UNREADABLE))) {

@@ -1,8 +1,8 @@
 #!/bin/sh
 # backup save: the daily backup of a control node. It writes to /var/backups/hivemind
-# the control plane (control.backup, and a file for each weekday), the root keys (root.key, previous-root.keys), the rows
-# of all datasets (store/), and the packages for a new machine. It also copies everything to $COPY_TO: a directory, or
-# HOST:DIRECTORY over ssh.
+# the control plane (control.backup, and a file for each weekday), the root keys (root.key, previous-root.keys), the encrypted
+# secrets of this machine's nginx (nginx-keys-ID), the rows of all datasets (store/), and the packages for a new machine.
+# It also copies everything to $COPY_TO: a directory, or HOST:DIRECTORY over ssh.
 # backup collect, backup copy: the two steps of `save`. hivemind-backup.service runs only the first step in its sandbox.
 # backup now: `save` for `hivemind backup`. Reads COPY_TO from the service's environment file, and reports success.
 # backup restore DIR: the last step of a restore from DIR. Recreates the datasets of the restored cluster that were dropped
@@ -69,6 +69,16 @@ save_key() {
         { rm "$here/key.new" && echo "Warning: cannot read $key, so it is not in the backup. A restore needs a copy of the root key, such as the file of control.root_key" && return; }
     retain_replaced_key
     mv "$here/key.new" "$here/root.key"
+}
+
+# The private CAs and the uploaded certificates are encrypted with these secrets. Call after save_control, so that the
+# secrets are at least as new as the records.
+save_nginx_secrets() {
+    secrets=/var/lib/nginx/hivemind/node/nginx-keys
+    [ -e $secrets ] || return 0
+    [ -e /etc/hivemind/cluster.key ] ||
+        { echo "Warning: $secrets is not in the backup, because /etc/hivemind/cluster.key does not exist. Keep a secret copy of that file" && return; }
+    why=$(hivemind https backup "$here" 2>&1) || fail "${why#hivemind: }"
 }
 
 size() { stat -c %s "$1" 2>/dev/null || echo 0; }
@@ -318,6 +328,7 @@ else
     rm -rf "$here"/*.new* "$here"/store/*.new # left by an interrupted backup
     save_control
     save_key
+    (save_nginx_secrets) || code=1
     (save_packages) || code=1
     (save_rows) || code=1
 fi

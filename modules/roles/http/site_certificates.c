@@ -1,6 +1,7 @@
 #include "modules/roles/http/site_certificates.h"
 
 #include "modules/roles/http/severity.h"
+#include "ngx_hivemind/protocol/requests.h"
 
 #include <hivemind/json.h>
 
@@ -48,6 +49,25 @@ static json_t *make_description(enum hm_severity severity, const char *state, co
                      "detail", detail, "ends", end_s);
 }
 
+/* Describes a valid certificate of a private CA. */
+static json_t *describe_private(const json_t *entry, const json_t *root)
+{
+    enum hm_severity severity = HM_SEVERITY_WARNING;
+    const char *detail = "";
+    if (*hm_json_text_at(entry, "fix")) {
+        detail = hm_json_text_at(entry, "state");
+    } else if (json_is_true(json_object_get(root, "exposed"))) {
+        detail = "a revoked machine has the key of the private CA; see `hivemind help private-ca`";
+    } else {
+        severity = HM_SEVERITY_OK;
+    }
+    json_t *description = make_description(severity, "valid", detail, read_end_s(entry));
+    json_object_set_new(description, "root",
+                        json_pack("{s:s, s:s}", "fingerprint", hm_json_text_at(root, "fingerprint"),
+                                  "path", HM_PRIVATE_ROOT_PATH));
+    return description;
+}
+
 json_t *hm_site_certificates_describe(const json_t *index, struct hm_bytes site, uint64_t now_ms)
 {
     if (!index) {
@@ -67,6 +87,10 @@ json_t *hm_site_certificates_describe(const json_t *index, struct hm_bytes site,
     }
     if (end_s <= now_s) {
         return make_description(HM_SEVERITY_CRITICAL, "expired", "", end_s);
+    }
+    const json_t *root = json_object_get(entry, HM_CERTIFICATE_KEY_ROOT);
+    if (root) {
+        return describe_private(entry, root);
     }
     return make_description(needs_fix ? HM_SEVERITY_WARNING : HM_SEVERITY_OK, "valid",
                             needs_fix ? detail : "", end_s);

@@ -47,7 +47,7 @@ GROUPS = {
               "transfer", "notify", "query", "key add",
                "key remove", "key list", "key export", "ds", "rollover"],
     ("http",): ["document"],
-    ("https",): ["on", "off", "add", "list", "remove", "export", "account rotate", "renew"],
+    ("https",): ["on", "off", "add", "list", "remove", "export", "account rotate", "renew", "root", "backup"],
 }
 
 

@@ -31,9 +31,17 @@ function makeLogSearch(site) {
         command(`grep -F ${shellWord(pattern)} /var/log/nginx/hivemind-requests.log | tail`, "an nginx machine"));
 }
 
+/* The link uses HTTP, because a device that needs the root cannot use HTTPS yet. */
+function makeRoot(site) {
+    const {fingerprint, path} = site.certificate.root;
+    return make("div", {id: "site-root"}, /^[\w.-]+$/.test(site.name) ? make("a", {href: `http://${site.name}${path}`}, "Download") : null,
+        make("div", {class: "soft"}, "SHA-256 ", ...fingerprint.split(/(?<=:)/).flatMap(part => [part, make("wbr", {})])));
+}
+
 function makeSiteDetails(site) {
     const address = `${site.certificate?.state === "valid" ? "https" : "http"}://${site.name}/`;
-    return [makeFacts({State: makeState(site), Certificate: makeCertificate(site.certificate), Address: /^[\w.-]+$/.test(site.name) && make("a", {href: address}, address)}),
+    return [makeFacts({State: makeState(site), Certificate: makeCertificate(site.certificate), "Root certificate": site.certificate?.root && makeRoot(site),
+        Address: /^[\w.-]+$/.test(site.name) && make("a", {href: address}, address)}),
         make("div", {class: "columns"},
             make("div", {}, make("h3", {}, "Paths and instances"), make("ul", {id: "site-paths"}, ...site.paths.map(path => makePathDetails(site, path))), ...makeAccessNotes(site)),
             make("div", {id: "site-rules"}, make("h3", {}, "Rules"), makeRules(site.rules))),

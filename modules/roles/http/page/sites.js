@@ -8,9 +8,9 @@ const makeState = ({severity, state, reason}) => make("div", {}, ...markedText(s
 
 function makeCertificate(certificate) {
     if (!certificate) return make("div", {class: "soft"}, "none");
-    const {severity, state, detail, ends} = certificate;
+    const {severity, state, detail, ends, root} = certificate;
     const text = {valid: `until ${formatTime(1000 * ends)}`, expired: `expired ${formatTime(1000 * ends)}`, pending: "not issued yet"}[state] ?? state;
-    return make("div", {}, ...markedText(stateOf(severity), text), makeRemark(detail));
+    return make("div", {}, ...markedText(stateOf(severity), text), makeRemark(root && "private CA"), makeRemark(detail));
 }
 
 /* The prefix, the backend and the clients of a path. */

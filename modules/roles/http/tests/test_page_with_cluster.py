@@ -143,6 +143,21 @@ def test_the_certificate_column(shop, browser):
         assert re.fullmatch(rf"until {ends[certificate]} [\d:]+ UTC", sites[site][3]), sites
 
 
+def test_the_panel_of_a_site_offers_the_root_of_its_private_ca(shop, browser):
+    def list_roots():
+        return [one for one in json.loads(shop.cli("control-1", "https", "list", "--format", "json").stdout) if "root" in one]
+
+    zone = "--zone", "pr7.demo.test", "--yes"
+    shop.cli("control-1", "https", "on", "--private-ca", *zone)
+    entry, = until("the site has a certificate", list_roots)
+    open_page(browser, shop.url)
+    assert read_sites(browser)["pr7.demo.test"][3].endswith("private CA")
+    click(browser, "#sites a", "pr7.demo.test")
+    wait_for_text(browser, "site-details", entry["root"]["fingerprint"])
+    assert browser.run("$('site-root').querySelector('a').href") == "http://pr7.demo.test/.well-known/hivemind/root.crt"
+    shop.cli("control-1", "https", "root", "--delete", *zone)
+
+
 def test_a_failing_check_is_shown_with_its_result(shop, browser):
     open_page(browser, shop.url + "#service=ledger")
     browser.until("/ledger\\s+1 of 1/.test($('services-list').innerText)")

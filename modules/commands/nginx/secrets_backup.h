@@ -1,0 +1,6 @@
+/* `hivemind https backup`, which the daily backup runs. */
+#pragma once
+
+#include <hivemind/command.h>
+
+extern const struct hm_cli_command hm_https_backup_command;

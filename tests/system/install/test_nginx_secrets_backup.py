@@ -1,0 +1,75 @@
+"""`hivemind backup` and `hivemind restore` with the secrets of nginx, on private copies of the system's directories."""
+
+import os
+import pathlib
+import shutil
+import subprocess
+
+import pytest
+
+from cluster import BUILD, HIVEMIND, corrupt_byte, until
+
+pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net", "mount"), pytest.mark.needs("mounts", "nginx_module")]
+
+SECRETS = pathlib.Path("/var/lib/nginx/hivemind/node/nginx-keys")
+BACKUPS = pathlib.Path("/var/backups/hivemind")
+
+
+def run(*words):
+    environment = {**os.environ, "PATH": f"{pathlib.Path(HIVEMIND).parent}:{os.environ['PATH']}"}
+    return subprocess.run([HIVEMIND, *words], env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+
+
+def erase_node():
+    for directory in "/etc/hivemind", "/var/lib/hivemind", "/var/lib/nginx/hivemind", BACKUPS:
+        shutil.rmtree(directory, ignore_errors=True)
+    for file in "modules-enabled/80-hivemind.conf", "conf.d/hivemind.conf":
+        pathlib.Path("/etc/nginx", file).unlink(missing_ok=True)
+
+
+@pytest.fixture
+def machine(tmp_path):
+    for name in "etc", "var", "usr":
+        upper, work = tmp_path / name, tmp_path / f"{name}.work"
+        upper.mkdir()
+        work.mkdir()
+        subprocess.run(["mount", "-t", "overlay", "-o", f"lowerdir=/{name},upperdir={upper},workdir={work}", "none", f"/{name}"], check=True)
+    for directory in "/run", "/srv":
+        subprocess.run(["mount", "-t", "tmpfs", "none", directory], check=True)
+    erase_node()
+    pathlib.Path("/srv/packages").mkdir()
+    pathlib.Path("/run/hivemind").mkdir()
+    subprocess.run(["sh", "-c", "getent passwd hivemind || useradd --system --user-group hivemind; chown hivemind /run/hivemind"], check=True)
+    shutil.copy(BUILD / "nginx/ngx_hivemind.so", "/usr/lib/nginx/modules/")
+    loader = pathlib.Path("/etc/nginx/modules-enabled/50-mod-http-hivemind.conf")
+    loader.unlink(missing_ok=True)
+    loader.write_text("load_module modules/ngx_hivemind.so;\n")
+
+
+def test_an_emptied_nginx_does_not_overwrite_the_only_copy(machine, tmp_path):
+    options = "--name", "c1", "--no-resolver", "--address", "127.0.0.1", "--roles", "control,host,nginx"
+    first, second = os.urandom(32), os.urandom(32)
+    assert (result := run("init", *options)).returncode == 0, result
+    with subprocess.Popen([HIVEMIND, "run", "-c", "/etc/hivemind/hivemind.yaml"]) as daemon:
+        try:
+            until("a backup without secrets succeeds", lambda: run("backup").returncode == 0)
+            for secret in first, second, second:
+                SECRETS.write_bytes(secret)
+                assert (result := run("backup")).returncode == 0, result
+        finally:
+            daemon.kill()
+    copy, = BACKUPS.glob("nginx-keys-*")
+    content = copy.read_bytes()
+    assert first not in content and second not in content and copy.stat().st_mode & 0o777 == 0o600
+
+    copy.write_bytes(corrupt_byte(content, -1))
+    assert "is damaged" in run("https", "backup", BACKUPS).stderr and copy.read_bytes() == corrupt_byte(content, -1)
+    shutil.copytree(BACKUPS, tmp_path / "backup")
+    shutil.copy("/etc/hivemind/cluster.key", tmp_path)
+    erase_node()
+    restore = "restore", tmp_path / "backup", "--key", tmp_path / "cluster.key", *options
+    assert "is damaged" in (result := run(*restore)).stderr and not SECRETS.exists(), result
+    (tmp_path / "backup" / copy.name).write_bytes(content)
+    assert "restored the secrets" in (result := run(*restore)).stdout, result
+    assert SECRETS.read_bytes() == second + first
+    assert (SECRETS.stat().st_uid, SECRETS.stat().st_mode & 0o777) == (SECRETS.parent.stat().st_uid, 0o600)
