@@ -33,7 +33,8 @@ nav:
       - Services:
           - Register services: how-to/register-services.md
           - Health checks: how-to/health-checks.md
-          - Drain and maintenance: how-to/drain-and-maintenance.md
+          - Drain a machine: how-to/drain-and-maintenance.md
+          - Pause a service: how-to/maintenance.md
           - Docker and Podman containers: how-to/containers.md
           - Lite client: how-to/lite-client.md
           - Autoscaling: how-to/autoscaling.md

@@ -61,6 +61,7 @@ nginx_http_names = nginx_both_names + [
   'http/steps/name.c',
   'http/steps/other_names.c',
   'http/steps/path.c',
+  'http/steps/pause.c',
   'http/steps/prefix.c',
   'http/steps/private_name.c',
   'http/steps/redirect.c',

@@ -4,6 +4,7 @@
 #include "core/node/metrics.h"
 
 #include "core/base/release.h"
+#include "core/node/catalog/catalog.h"
 #include "core/node/catalog/outages.h"
 #include "core/node/catalog/service_counts.h"
 #include "core/node/consumer/initial_sync.h"
@@ -12,6 +13,7 @@
 #include "core/node/queries/health_text.h"
 #include "core/node/queries/listing_queue.h"
 #include "core/node/runtime/incoming_requests.h"
+#include "core/service/service_pause.h"
 #include "core/wire/metrics_text.h"
 
 #include <stdio.h>
@@ -291,6 +293,30 @@ static void report_control_numbers(struct hm_node *node)
     report_numbers(node, numbers, HM_COUNT(numbers));
 }
 
+static bool is_paused(const struct hm_node *node, const struct hm_name *service)
+{
+    const struct hm_name key = hm_name_lower(service);
+    return hm_records_of(hm_catalog_records(node->catalog), HM_SCOPE_PAUSES, hm_name_bytes(&key));
+}
+
+static void report_pauses(struct hm_node *node)
+{
+    static const struct hm_metric ends = {
+        "hivemind_pause_end_seconds", "Planned end of each paused service's pause, in Unix time",
+        HM_METRIC_GAUGE, 0};
+    const struct hm_records *records = hm_catalog_records(node->catalog);
+    const struct hm_range pauses = hm_records_range(records, HM_SCOPE_PAUSES);
+    for (size_t i = pauses.first; i < pauses.end; i++) {
+        const struct hm_record *record = records->items[i];
+        struct hm_name service;
+        if (hm_name_set(&service, (const char *)record->key.data, record->key.size) &&
+            hm_name_is_service(&service)) {
+            report_labeled(node, &ends, "service", service.text,
+                           hm_pause_read(record->value).end_ms / 1000);
+        }
+    }
+}
+
 /* Adds a sample for each outage that raises an alert. Returns the amount of work. */
 static size_t report_outages(struct hm_node *node)
 {
@@ -305,7 +331,8 @@ static size_t report_outages(struct hm_node *node)
     size_t service_count = 0;
     size_t site_count = 0;
     hm_outages_collect(node->catalog, &outages);
-    HM_FILTER(outages.items, outages.count, outage, outage->alerts);
+    HM_FILTER(outages.items, outages.count, outage,
+              outage->alerts && !is_paused(node, &outage->service));
     HM_EACH(outages.items, outages.count, outage) {
         if (outage->vhost.size == 0 && service_count++ < DOWN_MAX) {
             report_labeled(node, &down, "service", outage->service.text, 1);
@@ -320,6 +347,7 @@ static size_t report_outages(struct hm_node *node)
             hm_metrics_add(node->metering->reply, &unavailable, labels, HM_COUNT(labels), 1);
         }
     }
+    report_pauses(node);
     return outages.work;
 }
 

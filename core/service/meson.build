@@ -15,6 +15,7 @@ service_sources = files(
   'relay_tag.c',
   'request_path.c',
   'service_guards.c',
+  'service_pause.c',
   'service_rules.c',
   'site_access.c',
   'site_advice.c',

@@ -46,6 +46,13 @@ groups:
         annotations:
           summary: "Site {{ $labels.site }} is unavailable"
           action: "`hivemind doctor` reports the cause, and `hivemind services {{ $labels.service }}` lists the instances"
+      - alert: HivemindPauseOverdue
+        expr: max by (job, service) (hivemind_pause_end_seconds) < time()
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Service {{ $labels.service }} is still paused after the planned end"
+          action: "Run `hivemind resume {{ $labels.service }}`, or repeat `hivemind pause` to extend the pause"
       - alert: HivemindServiceDown
         expr: max by (job, service) (hivemind_service_down) == 1
         for: 1m

@@ -1,7 +1,8 @@
-# Declared sites, traffic splits and traffic figures. Their requests are addressed to the role control, so control.so
+# Declared sites, traffic splits, pauses and traffic figures. Their requests are addressed to the role control, so control.so
 # links this library.
 subdir('files')
 site_requests_lib = static_library('hm_site_requests',
+  'confirmed_changes.c',
   'declared/allowlist_operations.c',
   'declared/announcement_review.c',
   'declared/broken_routes.c',
@@ -22,6 +23,8 @@ site_requests_lib = static_library('hm_site_requests',
   'kept_listing.c',
   'nginx_fanout.c',
   'nginx_report.c',
+  'pauses/pause_commands.c',
+  'pauses/pause_requests.c',
   'route_listing.c',
   'setting_review.c',
   'shared_ports.c',

@@ -2,6 +2,24 @@
 
 #include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
 
+void hm_output_report(struct hm_cli *cli, const json_t *json)
+{
+    HM_LOCAL(hm_buf, text);
+    hm_json_append(json, JSON_COMPACT, &text);
+    (void)hm_cli_json_value(cli, NULL, text.data, text.size);
+}
+
+int hm_request_report(struct hm_cli *cli, uint32_t number, struct hm_bytes body, uint32_t wait_ms,
+                      json_t **json)
+{
+    struct hm_cli_reply reply;
+    int code = hm_cli_request(cli, number, body.data, body.size, wait_ms, &reply);
+    *json = code == EXIT_OK ? json_loadb((const char *)reply.body, reply.size, 0, NULL) : NULL;
+    return code != EXIT_OK || *json
+               ? code
+               : hm_cli_error(cli, HM_BAD_BYTES, "the control node returned invalid JSON");
+}
+
 void hm_join_json_names(const json_t *names, struct hm_buf *out)
 {
     size_t i;

@@ -86,7 +86,8 @@ static bool is_abandoned(const struct ngx_http_hivemind_outcome *outcome)
 static bool is_denial(enum ngx_hivemind_reason reason)
 {
     return reason == NGX_HIVEMIND_SERVICE_ALLOWLIST || reason == NGX_HIVEMIND_LOGIN_SKIPPED ||
-           reason == NGX_HIVEMIND_GUARDED_UPSTREAM || reason == NGX_HIVEMIND_PRIVATE_TARGET;
+           reason == NGX_HIVEMIND_GUARDED_UPSTREAM || reason == NGX_HIVEMIND_PRIVATE_TARGET ||
+           reason == NGX_HIVEMIND_PAUSED_TARGET;
 }
 
 /* The cleanup handler. A request that reached no instance counts only if the service is at fault.

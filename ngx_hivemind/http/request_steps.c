@@ -22,6 +22,7 @@
 #include "ngx_hivemind/http/steps/name.h"
 #include "ngx_hivemind/http/steps/other_names.h"
 #include "ngx_hivemind/http/steps/path.h"
+#include "ngx_hivemind/http/steps/pause.h"
 #include "ngx_hivemind/http/steps/prefix.h"
 #include "ngx_hivemind/http/steps/private_name.h"
 #include "ngx_hivemind/http/steps/redirect.h"
@@ -62,6 +63,7 @@ static ngx_http_hivemind_site_step *const site_steps[] = {
     check_access,                         /* the steps above */
     ngx_http_hivemind_check_other_names,  /* other_names.c: the same steps, for other sites */
     ngx_http_hivemind_check_guards,       /* guards.c: for an undeclared name */
+    ngx_http_hivemind_check_pause,        /* pause.c: `hivemind pause` */
     ngx_http_hivemind_require_login,      /* login.c */
     ngx_http_hivemind_limit_body,         /* size_limit.c */
     ngx_http_hivemind_apply_redirects,    /* redirect.c */

@@ -69,7 +69,7 @@ ngx_http_hivemind_summarize_service(const struct hm_balance_target *target)
         struct hm_route route;
         struct hm_endpoint_index index;
         struct ngx_http_hivemind_service_summary summary = {
-            .exists = hm_table_find(&reading, &key, &route)};
+            .exists = hm_table_find(&reading, &key, &route) && route.endpoint_count > 0};
         if (summary.exists && hm_route_open_index(&route, &index)) {
             summary.has_split = index.share_count > 0;
             uint64_t without_vhost = hm_endpoint_index_accepts(&index, target->traits)

@@ -7,6 +7,7 @@
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/runtime/store_requests.h"
 #include "core/private_api/notice_calls.h"
+#include "core/service/service_pause.h"
 #include "core/service/traffic_split.h"
 #include "core/wire/message.h"
 #include "core/wire/setting_review.h"
@@ -373,7 +374,9 @@ static void reply_site_list(struct hm_module_ctx *ctx, uint64_t token)
     hm_module_reply(ctx, token, &reply);
 }
 
-static void confirm_split(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+/* Replies whether the workers apply a service's split or pause. */
+static void confirm_record(struct hm_module_ctx *ctx, const struct hm_role_request *request,
+                           const char *scope)
 {
     struct hm_bytes value = request->body, line = {0};
     struct hm_name service;
@@ -383,7 +386,7 @@ static void confirm_split(struct hm_module_ctx *ctx, const struct hm_role_reques
         HM_LOCAL(hm_site_preview, overlay);
         const struct hm_record *record =
             hm_records_of(hm_kept_rules_apply(&only->rules.kept, hm_module_records(ctx), &overlay),
-                          HM_SCOPE_SPLITS, hm_name_bytes(&service));
+                          scope, hm_name_bytes(&service));
         applies = only->has_current_rules &&
                   (record ? hm_bytes_equal(record->value, value) : value.size == 0) &&
                   hm_route_builder_has_published(&only->builder, &service);
@@ -421,7 +424,9 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
     } else if (request->number == HM_NGINX_REQUEST_SITE_RULES) {
         reply_site_list(ctx, request->token);
     } else if (request->number == HM_NGINX_REQUEST_SPLIT) {
-        confirm_split(ctx, request);
+        confirm_record(ctx, request, HM_SCOPE_SPLITS);
+    } else if (request->number == HM_NGINX_REQUEST_PAUSE) {
+        confirm_record(ctx, request, HM_SCOPE_PAUSES);
     } else if (request->number == HM_NGINX_REQUEST_POSITION) {
         confirm_position(ctx, request);
     } else if (request->number == HM_NGINX_REQUEST_TRAFFIC) {
@@ -554,6 +559,7 @@ static const struct hm_request_type requests[] = {
     {HM_NGINX_REQUEST_ADD_UNREDIRECTED, "add, no redirect", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_NGINX_REQUEST_SITE_RULES, "list site rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_SPLIT, "confirm split", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_PAUSE, "confirm pause", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_POSITION, "confirm position", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_TRAFFIC, "report traffic", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
     {HM_HIDDEN_SITES_REQUEST, "list hidden sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},

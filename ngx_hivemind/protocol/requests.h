@@ -28,6 +28,7 @@ enum hm_nginx_request {
      * the records up to that position, and otherwise HM_BUSY. Since release 1.3. */
     HM_NGINX_REQUEST_POSITION = 48,
     /* Release 1.3 also used 49. */
+    HM_NGINX_REQUEST_PAUSE = 552, /* like HM_NGINX_REQUEST_SPLIT, for a pause. Since release 3.0 */
     /* Since release 3.0. Returns a JSON list of the private CAs, with `zone`, the root's
      * `certificate` and `fingerprint`, its `url` (empty: the zone has no site), its expiry `ends`
      * in Unix seconds, and the booleans `enabled`, `redirect`, `readable`, `exposed` and

@@ -121,10 +121,14 @@ void hm_expired_routes_release(struct hm_expired_routes *expired, uint32_t boot,
             continue;
         }
         bool is_withheld = has_expired_address_on(&route, boot, &hosts);
+        HM_LOCAL(hm_buf, rules_only);
         if (is_withheld) {
             hm_route_keys_add(withheld, key);
+            hm_route_put_absent_service(&rules_only, key, hm_route_rules(&route),
+                                        hm_route_guards(&route));
         }
-        if (is_withheld || hm_writer_put(writer, bytes) != HM_OK) {
+        const struct hm_bytes kept = is_withheld ? hm_buf_view(&rules_only) : bytes;
+        if (kept.size == 0 || hm_writer_put(writer, kept) != HM_OK) {
             hm_writer_remove(writer, key); /* the file may have had an older version */
         }
     }

@@ -61,8 +61,21 @@ void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
     } else if (hm_name_is(&note->scope, HM_SCOPE_CONSUMERS) ||
                hm_name_is(&note->scope, HM_SCOPE_PERMITS)) {
         add_peers(builder);
+    } else if (hm_name_is(&note->scope, HM_SCOPE_PAUSES)) {
+        add_name(builder, HM_ROUTE_SERVICE, note->key);
+        builder->has_new_pauses = true;
     } else if (note->kind == HM_CHANGE_ALL) {
         builder->all = true;
+    }
+}
+
+/* Marks the keys of a scope's records as changed routes. */
+static void add_scope(struct hm_route_builder *builder, enum hm_route_kind kind,
+                      const struct hm_records *records, const char *scope)
+{
+    struct hm_range range = hm_records_range(records, scope);
+    for (size_t i = range.first; i < range.end; i++) {
+        add_name(builder, kind, records->items[i]->key);
     }
 }
 
@@ -82,11 +95,11 @@ static void add_all(struct hm_route_builder *builder, const struct hm_table *tab
     while ((name = hm_catalog_next_service(catalog, &cursor))) {
         add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(name));
     }
-    struct hm_range grants = hm_records_range(records, HM_SCOPE_VHOSTS);
-    for (size_t i = grants.first; i < grants.end; i++) {
-        add_name(builder, HM_ROUTE_VHOST, records->items[i]->key);
-    }
     add_peers(builder);
+    add_scope(builder, HM_ROUTE_VHOST, records, HM_SCOPE_VHOSTS);
+    struct hm_range pauses = hm_records_range(records, HM_SCOPE_PAUSES);
+    builder->has_new_pauses |= pauses.first < pauses.end;
+    add_scope(builder, HM_ROUTE_SERVICE, records, HM_SCOPE_PAUSES);
 }
 
 static bool is_here(const struct hm_route_builder *builder, const struct hm_addr *addr)
@@ -419,7 +432,23 @@ static void add_split(struct service *service, const struct hm_route_key *key)
     service->draft.share_count = split->count;
 }
 
-/* Leaves `out` empty if the service has no endpoint. */
+static const struct hm_record *find_pause(const struct batch *batch, const struct hm_name *service)
+{
+    const struct hm_name key = hm_name_lower(service);
+    return hm_records_of(batch->records, HM_SCOPE_PAUSES, hm_name_bytes(&key));
+}
+
+static void add_pause(struct service *service, const struct hm_name *name)
+{
+    const struct hm_record *record = find_pause(service->batch, name);
+    if (record) {
+        struct hm_pause *pause = hm_arena_alloc(&service->arena, 1, sizeof *pause);
+        *pause = hm_pause_read(record->value);
+        service->rules.pause = pause;
+    }
+}
+
+/* Leaves `out` empty if the service has no endpoint, no guards and no pause. */
 static void make_service(struct service *service, const struct hm_route_key *key,
                          struct hm_buf *out)
 {
@@ -429,6 +458,7 @@ static void make_service(struct service *service, const struct hm_route_key *key
         return;
     }
     add_split(service, key);
+    add_pause(service, &name);
     service->is_declared = batch->has_declarations && hm_service_is_declared(batch->records, &name);
     if (service->is_declared) {
         add_declared_allowlists(service, &name);
@@ -438,6 +468,8 @@ static void make_service(struct service *service, const struct hm_route_key *key
     service->draft.rules = hm_rules_draft_end(&service->rules);
     if (service->draft.count) {
         hm_route_put_service(out, &service->name, &service->draft);
+    } else {
+        hm_route_put_absent_service(out, key, service->draft.rules, service->draft.guards);
     }
 }
 
@@ -528,6 +560,19 @@ static unsigned find_marks(const struct batch *batch, const struct hm_name_rules
     return HM_ROUTE_UNDECLARED;
 }
 
+/* Returns true, and sets `service`, if a name is reserved for a paused service. The name thus keeps
+ * its route while the instances that list it are withdrawn. */
+static bool find_paused_owner(const struct batch *batch, struct hm_bytes name,
+                              struct hm_name *service)
+{
+    struct hm_vacant_vhost reserved;
+    if (!hm_view_reserved(batch->view, name, &reserved) || !find_pause(batch, &reserved.service)) {
+        return false;
+    }
+    *service = reserved.service;
+    return true;
+}
+
 /* Returns true, and sets `service`, if a name without a declaration gets a route. The grant of a
  * name that only a restored backup declares would make that name public, so such a name gets no new
  * route. */
@@ -536,7 +581,8 @@ static bool find_grant(const struct batch *batch, struct hm_bytes name,
 {
     if (batch->records == &batch->view->records ||
         !hm_site_is_declared(&batch->view->records, name)) {
-        return hm_catalog_vhost(batch->catalog, name, service);
+        return hm_catalog_vhost(batch->catalog, name, service) ||
+               find_paused_owner(batch, name, service);
     }
     if (!before->data || hm_route_traits(before) & HM_SITE_DECLARED) {
         return false;
@@ -692,6 +738,10 @@ static void add_due_routes(struct hm_route_builder *builder, const struct hm_tab
         builder->all = false;
         hm_guard_cache_fini(&builder->guards);
         add_all(builder, table, catalog, records);
+    }
+    if (builder->has_new_pauses) {
+        builder->has_new_pauses = false;
+        add_scope(builder, HM_ROUTE_VHOST, records, HM_SCOPE_RESERVED); /* see find_paused_owner */
     }
     if (!builder->is_behind) { /* otherwise a full table would keep the builder behind forever */
         HM_EACH(builder->failed.items, builder->failed.count, key) {

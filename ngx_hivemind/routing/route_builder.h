@@ -30,6 +30,7 @@ struct hm_route_builder {
     struct hm_route_refusal *refusals; /* for each of `refusing` */
     struct hm_guard_cache guards;      /* emptied when a site changes */
     bool all;                          /* every route may be outdated */
+    bool has_new_pauses;               /* the routes of the reserved names are outdated */
     bool is_behind;                    /* the last batch left some routes outdated */
     uint64_t pause_until_us;           /* see hm_route_builder_due_at */
     /* Addresses that are local to this machine are routed only if a host at `own` announces

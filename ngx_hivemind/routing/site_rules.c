@@ -30,7 +30,8 @@
 /* The space for the allowlists of a service. */
 #define LISTS_BYTES_MAX 3584u
 
-_Static_assert(LISTS_BYTES_MAX + 512 + HM_SITE_SETTINGS_MAX * (1 + HM_TAG_BYTES_MAX) <=
+_Static_assert(LISTS_BYTES_MAX + HM_PAUSE_EXCEPT_BYTES_MAX + HM_PAUSE_MESSAGE_BYTES_MAX + 512 +
+                       HM_SITE_SETTINGS_MAX * (1 + HM_TAG_BYTES_MAX) <=
                    HM_SITE_RULES_BYTES,
                "the rules of a service fit");
 
@@ -158,6 +159,10 @@ struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft)
     }
     if (draft->has_unlisted_https) {
         hm_buf_append_text(&draft->text, "\n" HM_RULE_UNLISTED_HTTPS);
+    }
+    if (draft->pause) {
+        hm_buf_append_text(&draft->text, "\n" HM_RULE_PAUSE);
+        hm_pause_write(draft->pause, &draft->text);
     }
     return hm_buf_view(&draft->text);
 }
@@ -452,4 +457,17 @@ struct hm_bytes hm_site_setting(const struct hm_site *service, const char *name)
         }
     }
     return (struct hm_bytes){0};
+}
+
+bool hm_site_find_pause(const struct hm_site *service, struct hm_pause *out)
+{
+    const struct hm_bytes line = hm_site_setting(service, HM_RULE_PAUSE);
+    struct hm_bytes value;
+    if (!read_value(line, HM_RULE_PAUSE, &value)) {
+        return false;
+    }
+    if (!hm_pause_parse(value, out)) {
+        *out = (struct hm_pause){};
+    }
+    return true;
 }

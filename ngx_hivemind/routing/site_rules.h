@@ -2,11 +2,12 @@
  * each preceded by a newline, and a worker parses them once for each lookup.
  *
  * A name has the rules of core/service/site_access.h. A service has the allowlists of all its
- * names, because an upstream with service= cannot tell which name a request is for, and the
- * settings of its instances (core/service/site_settings.h). The lines are part of the saved table's
- * format. */
+ * names, because an upstream with service= cannot tell which name a request is for, the
+ * settings of its instances (core/service/site_settings.h), and its pause. The lines are part of
+ * the saved table's format. */
 #pragma once
 
+#include "core/service/service_pause.h"
 #include "core/service/site_access.h"
 #include "core/service/site_settings.h"
 #include "core/service/traffic_split.h"
@@ -26,9 +27,10 @@
  * without routes, options or a redirect has no text. */
 void hm_rules_write_name(const struct hm_name_rules *rules, struct hm_buf *out);
 
-/* Accumulates the rules of a service. Zero-initialize, and set `split`. */
+/* Accumulates the rules of a service. Zero-initialize, and set `split` and `pause`. */
 struct hm_rules_draft {
     const struct hm_split *split; /* may be NULL */
+    const struct hm_pause *pause; /* valid; may be NULL */
     bool has_unlisted_https;      /* see HM_RULE_UNLISTED_HTTPS */
     struct hm_site_settings settings;
     struct hm_bytes last_allow; /* borrowed; most names repeat a list */
@@ -105,3 +107,5 @@ static inline bool hm_site_is_left_by(const struct hm_site *site,
  * HM_RULE_UNLISTED_HTTPS, as a tag that points into `service`. The result is empty if the service
  * does not have the setting. */
 struct hm_bytes hm_site_setting(const struct hm_site *service, const char *name);
+/* Returns true, and sets `out` to a view into `service`, if the service is paused. */
+[[nodiscard]] bool hm_site_find_pause(const struct hm_site *service, struct hm_pause *out);

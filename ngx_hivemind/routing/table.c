@@ -173,6 +173,11 @@ bool hm_table_has_private_names(const struct hm_table *table)
     return table->map && __atomic_load_n(&header_of(table)->private_names, __ATOMIC_ACQUIRE) != 0;
 }
 
+bool hm_table_has_pauses(const struct hm_table *table)
+{
+    return table->map && __atomic_load_n(&header_of(table)->paused_services, __ATOMIC_ACQUIRE) != 0;
+}
+
 uint64_t hm_table_generation(const struct hm_table *table)
 {
     return table->map ? __atomic_load_n(&header_of(table)->generation, __ATOMIC_ACQUIRE) : 0;

@@ -72,3 +72,5 @@ uint64_t hm_table_generation(const struct hm_table *table);
 bool hm_table_has_rules(const struct hm_table *table);
 /* Returns false if no route has HM_ROUTE_PRIVATE. */
 bool hm_table_has_private_names(const struct hm_table *table);
+/* Returns false if no service is paused. */
+bool hm_table_has_pauses(const struct hm_table *table);

@@ -61,7 +61,9 @@ static bool copy_next_route(const struct hm_table *table, enum hm_route_kind kin
         uint64_t next = *cursor;
         hm_buf_clear(copy);
         while (copy->size == 0 && hm_table_next(&reading, &next, &route)) {
-            hm_buf_append(copy, route.data, route.kind == kind ? route.size : 0);
+            bool is_listed =
+                route.kind == kind && (kind != HM_ROUTE_SERVICE || route.endpoint_count);
+            hm_buf_append(copy, route.data, is_listed ? route.size : 0);
         }
         if (hm_table_end(&reading)) {
             *cursor = next;

@@ -21,6 +21,7 @@ struct hm_table_header {
     uint64_t routes_with_rules;
     uint64_t private_names; /* likewise for the routes with HM_ROUTE_PRIVATE */
     uint64_t abandoned_at;
+    uint64_t paused_services; /* like `routes_with_rules`, for the services with a pause */
 };
 
 /* A slot of the index: the upper half of the key's hash, and the offset of the route. */

@@ -277,6 +277,35 @@ static void put_endpoints(const struct encoder *encoder, const struct hm_route_d
     }
 }
 
+static void put_rules(const struct encoder *encoder, struct hm_bytes rules, struct hm_bytes guards)
+{
+    put_text(encoder, rules.data, rules.size);
+    put_text(encoder, "", 1);
+    if (guards.size) {
+        put_text(encoder, guards.data, guards.size);
+        put_text(encoder, "", 1);
+    }
+}
+
+static bool has_pause(struct hm_bytes rules)
+{
+    static const char line[] = "\n" HM_RULE_PAUSE;
+    return rules.size && memmem(rules.data, rules.size, line, strlen(line));
+}
+
+void hm_route_put_absent_service(struct hm_buf *out, const struct hm_route_key *key,
+                                 struct hm_bytes rules, struct hm_bytes guards)
+{
+    if (guards.size == 0 && !has_pause(rules)) {
+        return;
+    }
+    struct encoder encoder = begin_words(out, ROUTE_WORDS);
+    *words_at(&encoder, ROUTE_KIND) = HM_ROUTE_SERVICE | (uint32_t)key->size << 16;
+    put_text(&encoder, key->name, key->size);
+    put_rules(&encoder, rules, guards);
+    end_words(&encoder);
+}
+
 void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
                           const struct hm_route_draft *draft)
 {
@@ -288,12 +317,7 @@ void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
         HM_ROUTE_SERVICE | (uint32_t)name->size << 16 | (uint32_t)sizeof index_offset << 24;
     put_text(&encoder, name->text, name->size);
     uint32_t index_offset_at = put_text(&encoder, &index_offset, sizeof index_offset);
-    put_text(&encoder, draft->rules.data, draft->rules.size);
-    put_text(&encoder, "", 1);
-    if (draft->guards.size) {
-        put_text(&encoder, draft->guards.data, draft->guards.size);
-        put_text(&encoder, "", 1);
-    }
+    put_rules(&encoder, draft->rules, draft->guards);
     put_endpoints(&encoder, draft, indexed);
     fill_last_word(&encoder);
     index_offset = (uint32_t)(out->size - encoder.start);
@@ -415,6 +439,11 @@ static inline struct hm_bytes read_lines(struct hm_bytes text)
 struct hm_bytes hm_route_rules(const struct hm_route *route)
 {
     return read_lines(hm_route_text(route));
+}
+
+bool hm_route_is_paused(const struct hm_route *route)
+{
+    return route->kind == HM_ROUTE_SERVICE && has_pause(hm_route_rules(route));
 }
 
 struct hm_bytes hm_route_guards(const struct hm_route *route)

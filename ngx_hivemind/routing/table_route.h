@@ -118,6 +118,11 @@ void hm_route_draft_fini(struct hm_route_draft *draft);
  * empty. */
 void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
                           const struct hm_route_draft *draft);
+/* Likewise for a service without endpoints, whose pause and guards still apply. Appends nothing if
+ * the service has neither. The route has no index, so that the balancer, also that of release 2.1,
+ * treats the service as absent. */
+void hm_route_put_absent_service(struct hm_buf *out, const struct hm_route_key *key,
+                                 struct hm_bytes rules, struct hm_bytes guards);
 /* Appends the route of a virtual host. `name` has 1 to HM_TABLE_VHOST_MAX bytes, and is lowered.
  * `traits`: see core/service/site_selection.h and enum hm_route_mark. `rules`: see site_rules.h. */
 void hm_route_put_vhost(struct hm_buf *out, struct hm_bytes name, const struct hm_name *service,
@@ -170,6 +175,9 @@ static inline unsigned hm_route_marks(const struct hm_route *route)
 struct hm_bytes hm_route_text(const struct hm_route *route);
 /* The rules of a site or service (site_rules.h); empty: it has none. */
 struct hm_bytes hm_route_rules(const struct hm_route *route);
+/* A line in the rules of a service, followed by a value of core/service/service_pause.h. */
+#define HM_RULE_PAUSE "paused="
+bool hm_route_is_paused(const struct hm_route *route);
 /* The guards of a service; empty for any other route. */
 struct hm_bytes hm_route_guards(const struct hm_route *route);
 bool hm_route_is(const struct hm_route *route, const struct hm_route_key *key);

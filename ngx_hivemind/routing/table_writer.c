@@ -115,12 +115,14 @@ static void free_block(struct hm_writer *writer, uint64_t unit_offset, uint64_t 
 struct route_counts {
     uint64_t ruled;
     uint64_t private_names;
+    uint64_t paused;
 };
 
 static struct route_counts count_route(const struct hm_route *route)
 {
     return (struct route_counts){hm_route_rules(route).size > 0,
-                                 (hm_route_marks(route) & HM_ROUTE_PRIVATE) != 0};
+                                 (hm_route_marks(route) & HM_ROUTE_PRIVATE) != 0,
+                                 hm_route_is_paused(route)};
 }
 
 static void raise_counts(struct hm_writer *writer, struct route_counts counts)
@@ -128,11 +130,13 @@ static void raise_counts(struct hm_writer *writer, struct route_counts counts)
     struct hm_table_header *header = header_of(writer->table);
     (void)__atomic_fetch_add(&header->routes_with_rules, counts.ruled, __ATOMIC_RELEASE);
     (void)__atomic_fetch_add(&header->private_names, counts.private_names, __ATOMIC_RELEASE);
+    (void)__atomic_fetch_add(&header->paused_services, counts.paused, __ATOMIC_RELEASE);
 }
 
 static void lower_counts(struct hm_writer *writer, struct route_counts counts)
 {
-    raise_counts(writer, (struct route_counts){-counts.ruled, -counts.private_names});
+    raise_counts(writer,
+                 (struct route_counts){-counts.ruled, -counts.private_names, -counts.paused});
 }
 
 /* ---- memory state after the previous writer ---- */
@@ -181,6 +185,7 @@ static void find_memory(struct hm_writer *writer)
             const struct route_counts counts = count_route(&route);
             total.ruled += counts.ruled;
             total.private_names += counts.private_names;
+            total.paused += counts.paused;
             used[used_count].unit_offset = slots[i] & UINT32_MAX;
             used[used_count++].units = 1ull << class_of(route.size);
         }
@@ -188,6 +193,7 @@ static void find_memory(struct hm_writer *writer)
     struct hm_table_header *header = header_of(writer->table);
     __atomic_store_n(&header->routes_with_rules, total.ruled, __ATOMIC_RELEASE);
     __atomic_store_n(&header->private_names, total.private_names, __ATOMIC_RELEASE);
+    __atomic_store_n(&header->paused_services, total.paused, __ATOMIC_RELEASE);
     HM_SORT(used, used_count, compare_extents);
     uint64_t at = HEADER_BYTES / UNIT;
     for (size_t i = 0; i < used_count; i++) {

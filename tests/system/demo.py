@@ -363,6 +363,18 @@ def roll_back_a_canary(cluster, story):
     story.took("canary deployed, found failing and rolled back", time.monotonic() - start)
 
 
+def pause_a_service(cluster, story):
+    story.step("pausing the service cart for maintenance")
+    show_command(cluster, story, "pause", "cart", "--message", "Restocking")
+    status, page = http_get(cluster.net + "21", "/", "cart.demo.test")
+    if status != 503 or "Restocking" not in page:
+        raise Failed("the paused service does not show the maintenance page")
+    story.fact("clients get status 503 with the message")
+    show_command(cluster, story, "resume", "cart")
+    if count_cart_errors(cluster, story, 10):
+        raise Failed("requests failed after the pause")
+
+
 def the_leader_dies(cluster, story):
     story.step("killing the leader (SIGKILL)")
     done = announce(cluster, "before", 7001)
@@ -520,6 +532,7 @@ def play(cluster, story):
     a_host_comes_and_dies(cluster, story, has_nginx)
     if has_nginx:
         roll_back_a_canary(cluster, story)
+        pause_a_service(cluster, story)
     the_leader_dies(cluster, story)
     without_quorum(cluster, story, has_nginx)
     rolling_restart(cluster, story, has_nginx)

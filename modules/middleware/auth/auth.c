@@ -14,7 +14,7 @@ static const struct hm_conf_key keys[] = {
     {"commands", HM_CONF_LABEL, HM_CONF_LIST, .live = true, .absent = "none",
      .help = "additional roles whose nodes can run commands that affect other nodes "
              "(control, " HM_ROLE_DNS " and the role that handles the command always can, but only "
-             "control can change a split, a declared site or the upgrade hold); "
+             "control can change a split, a pause, a declared site or the upgrade hold); "
              "must be the same on all nodes"},
 };
 static const struct hm_conf_schema schema = {keys, HM_COUNT(keys),

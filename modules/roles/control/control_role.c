@@ -1,8 +1,9 @@
 /* The `control` role. The core implements the replicated log; this module defines the role's
- * configuration, and dispatches its requests: traffic splits, declared sites, reviews of settings,
- * traffic figures and notices. */
+ * configuration, and dispatches its requests: traffic splits, pauses, declared sites, reviews of
+ * settings, traffic figures and notices. */
 #include "core/node/role_messages.h"
 #include "core/private_api/availability_calls.h"
+#include "core/service/service_pause.h"
 #include "core/service/traffic_split.h"
 #include "core/wire/departure_requests.h"
 #include "core/wire/notice.h"
@@ -15,12 +16,14 @@
 #include "modules/roles/control/departure_listing.h"
 #include "modules/roles/control/notice_collector.h"
 #include "modules/roles/control/short_lived_tokens.h"
+#include "modules/sites/confirmed_changes.h"
 #include "modules/sites/declared/announcement_review.h"
 #include "modules/sites/declared/login_support.h"
 #include "modules/sites/declared/site_listing.h"
 #include "modules/sites/declared/site_requests.h"
 #include "modules/sites/declared/site_review.h"
 #include "modules/sites/kept_listing.h"
+#include "modules/sites/pauses/pause_requests.h"
 #include "modules/sites/route_listing.h"
 #include "modules/sites/setting_review.h"
 #include "modules/sites/shared_ports.h"
@@ -28,15 +31,15 @@
 #include "modules/sites/traffic/traffic_collector.h"
 
 struct control_role {
-    struct hm_split_requests splits; /* must be the first member */
+    struct hm_confirmed_changes service_changes; /* must be the first member */
     struct hm_traffic_collector traffic;
     struct hm_site_requests sites;
     struct hm_notice_collector notices;
 };
 
 static const struct hm_request_type request_types[] = {
-    /* The handlers that change or review splits and sites are stricter than HM_ACCESS_COMMAND,
-       which admits every DNS server. */
+    /* The handlers that change or review splits, pauses and sites are stricter than
+       HM_ACCESS_COMMAND, which admits every DNS server. */
     {HM_SPLIT_REQUEST_SET, "split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SITE_REQUEST_CHANGE, "change sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SITE_REQUEST_LIST, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
@@ -48,6 +51,8 @@ static const struct hm_request_type request_types[] = {
     {HM_SITE_REQUEST_LIST_UNDECIDED, "list undecided rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SITE_REQUEST_CHECK_NAMES, "check site names", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_LIST, "list splits", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_PAUSE_REQUEST_SET, "pause", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_PAUSE_REQUEST_LIST, "list pauses", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_GET, "get split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_ROUTES_TO_SERVICES_REQUEST, "list routes", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SHARED_PORTS_REQUEST, "review ports", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
@@ -96,6 +101,8 @@ static const struct state_request {
     {HM_SITE_REQUEST_LIST_2_0, hm_site_listing_on_request},
     {HM_SITE_REQUEST_CHECK_NAMES, hm_site_listing_check_names},
     {HM_SPLIT_REQUEST_LIST, hm_split_requests_list},
+    {HM_PAUSE_REQUEST_SET, hm_pause_requests_set, .requires_control = true},
+    {HM_PAUSE_REQUEST_LIST, hm_pause_requests_list},
     {HM_SPLIT_REQUEST_GET, hm_split_requests_get},
     {HM_ROUTES_TO_SERVICES_REQUEST, hm_route_listing_on_request},
     {HM_SHARED_PORTS_REQUEST, hm_shared_ports_on_request},
@@ -162,14 +169,14 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
 static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *reply)
 {
     struct control_role *role = hm_module_state(ctx);
-    hm_split_requests_on_written(ctx, write, reply);
+    hm_confirmed_changes_on_written(ctx, write, reply);
     hm_site_requests_on_written(&role->sites, ctx, write, reply);
 }
 
 static void on_reply(struct hm_module_ctx *ctx, uint64_t id, const struct hm_reply *reply)
 {
     struct control_role *role = hm_module_state(ctx);
-    hm_split_requests_on_reply(ctx, id, reply);
+    hm_confirmed_changes_on_reply(ctx, id, reply);
     hm_site_requests_on_reply(&role->sites, ctx, id, reply);
     hm_traffic_collector_on_reply(&role->traffic, ctx, id, reply);
     hm_notice_collector_on_reply(&role->notices, ctx, id, reply);
@@ -178,7 +185,7 @@ static void on_reply(struct hm_module_ctx *ctx, uint64_t id, const struct hm_rep
 static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct control_role *role = hm_module_state(ctx);
-    hm_ms due_at = hm_split_requests_tick(ctx, now);
+    hm_ms due_at = hm_confirmed_changes_tick(ctx, now);
     due_at = hm_min(due_at, hm_site_requests_tick(&role->sites, ctx));
     due_at = hm_min(due_at, hm_notice_collector_tick(&role->notices, ctx));
     hm_module_wake(ctx, hm_min(due_at, hm_traffic_collector_tick(&role->traffic, ctx)));
@@ -187,7 +194,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 static void on_fini(struct hm_module_ctx *ctx)
 {
     struct control_role *role = hm_module_state(ctx);
-    hm_split_requests_fini(ctx);
+    hm_confirmed_changes_fini(ctx);
     hm_site_requests_fini(&role->sites);
     hm_traffic_collector_fini(&role->traffic);
     hm_notice_collector_fini(&role->notices);

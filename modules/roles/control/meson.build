@@ -9,11 +9,12 @@ module = {
     'commands.c',
     'control_role.c',
     'control_settings.c',
+    'control_side.c',
     'departure_listing.c',
     'notice_collector.c',
     'short_lived_tokens.c',
     'upgrade_command.c',
   ),
   'dependencies': [connection_probe, jansson, site_requests, sodium],
-  'exports': ['commands'],
+  'exports': ['commands', 'control_hooks'],
 }

@@ -66,7 +66,7 @@ static void write_outage(const json_t *problems, struct hm_buf *out)
 static bool write_urgent_warning(const json_t *warnings, struct hm_buf *out)
 {
     static const char *const kinds[] = {"service_errors", "site_unavailable", "route_broken",
-                                        "query_failed"};
+                                        "service_paused", "query_failed"};
     json_auto_t *failing = select_problems(warnings, "kind", "service_errors");
     if (json_array_size(failing) > 1) {
         write_services(failing, out);

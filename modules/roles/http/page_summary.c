@@ -1,6 +1,7 @@
 /* GET /ui/summary: what the web UI shows above its lists, and the machines that are missing. */
 #include "core/programs/hivemind/problems/cluster_problems.h"
 #include "core/programs/hivemind/problems/failed_nodes.h"
+#include "core/programs/hivemind/problems/paused_services.h"
 #include "core/programs/hivemind/problems/proxy_state.h"
 #include "core/programs/hivemind/problems/voter_state.h"
 #include "modules/roles/http/api.h"
@@ -81,6 +82,22 @@ static void add_service_problems(const json_t *problems, json_t *services)
                           hm_severity_parse(hm_json_text_at(problem, "severity")));
         }
     }
+}
+
+/* Returns the names of the paused services, and gives each the severity of its pause in `services`,
+ * whatever the state of its instances. */
+static json_t *list_paused_services(json_t *pauses, json_t *services)
+{
+    json_t *names = json_array();
+    const char *name;
+    json_t *pause;
+    json_object_foreach(pauses, name, pause) {
+        enum hm_severity severity =
+            hm_paused_service_is_overdue(pause) ? HM_SEVERITY_CRITICAL : HM_SEVERITY_WARNING;
+        json_object_set_new(services, name, json_string(hm_severity_name(severity)));
+        json_array_append_new(names, json_string(name));
+    }
+    return names;
 }
 
 /* Also adds to `services` what the services have lost with the node. */
@@ -164,12 +181,13 @@ static void respond_summary(struct hm_http_call *call)
     json_t *services = json_object();
     add_service_problems(problems, services);
     json_t *missing = list_missing_nodes(survey, now_ms, services);
+    json_t *paused = list_paused_services(survey->pauses, services);
     hm_http_respond(call, 200,
-                    json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o}", "severity",
+                    json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "severity",
                               hm_severity_name(severity), "headline",
                               hm_json_text(hm_buf_view(&headline)), "problems", problems, "quorum",
                               describe_quorum(survey), "services", services, "missing", missing,
-                              "silent_voters", list_silent_voters(survey)));
+                              "silent_voters", list_silent_voters(survey), "paused", paused));
 }
 
 static void read_sites(struct hm_http_call *call)
@@ -226,7 +244,7 @@ const struct hm_http_route hm_http_get_page_summary = {
     .answer =
         "{\"severity\": \"ok\", \"headline\": \"Healthy: 1 service\", \"problems\": [], "
         "\"quorum\": {\"voters\": 1, \"reachable\": 1, \"tolerated_failures\": 0, \"leader\": "
-        "\"a\"}, \"services\": {}, \"missing\": [], \"silent_voters\": []}",
+        "\"a\"}, \"services\": {}, \"missing\": [], \"silent_voters\": [], \"paused\": []}",
     .varying = "services",
     .nullable = "quorum tolerated_failures leader",
 };

@@ -1,6 +1,7 @@
 #include "modules/roles/http/site_report.h"
 
 #include "core/programs/hivemind/output/json.h"
+#include "core/programs/hivemind/problems/paused_services.h"
 #include "core/service/availability_text.h"
 #include "modules/roles/http/site_certificates.h"
 #include "modules/sites/files/guard_support.h"
@@ -84,6 +85,7 @@ void hm_site_report_fini(struct hm_site_report *report)
     json_decref(report->service_positions);
     json_decref(report->instances);
     json_decref(report->errors);
+    json_decref(report->pauses);
     json_decref(report->certificates);
     hm_buf_fini(&report->guard_warning);
     hm_arena_fini(&report->arena);
@@ -142,6 +144,7 @@ void hm_site_report_add_survey(struct hm_site_report *report, struct hm_cluster_
     hm_guard_support_read_members(has_all_members ? &survey->members : nullptr,
                                   &report->guard_warning);
     report->has_instances = !survey->errors[HM_SURVEY_SERVICES];
+    report->pauses = json_incref(survey->pauses);
     report->errors =
         errors.size ? json_loadb((const char *)errors.data, errors.size, 0, nullptr) : nullptr;
 }
@@ -176,6 +179,14 @@ static struct state judge_service(const struct hm_site_report *report,
     return (struct state){severity, "available", ""};
 }
 
+static struct state judge_pause(const json_t *pause, const char *reason)
+{
+    if (hm_paused_service_is_overdue(pause)) {
+        return (struct state){HM_SEVERITY_CRITICAL, "paused", "the planned end has passed"};
+    }
+    return (struct state){HM_SEVERITY_WARNING, "paused", reason};
+}
+
 static struct state judge_backend(const struct hm_site_report *report,
                                   const struct hm_name_rules *rules, struct hm_bytes path)
 {
@@ -183,9 +194,17 @@ static struct state judge_backend(const struct hm_site_report *report,
     if (rules->target.size || hm_site_find_redirect(site, path)) {
         return (struct state){HM_SEVERITY_OK, "redirects", ""};
     }
-    const struct state state =
-        judge_service(report, rules, hm_site_service_of(site, hm_site_find_route(site, path)));
+    const struct hm_name *service = hm_site_service_of(site, hm_site_find_route(site, path));
     const struct hm_site_login *login = hm_site_find_login(site, path).login;
+    const json_t *pause = hm_paused_services_find(report->pauses, service);
+    if (pause) {
+        return judge_pause(pause, "the service is in maintenance");
+    }
+    pause = login ? hm_paused_services_find(report->pauses, &login->service) : nullptr;
+    if (pause) {
+        return judge_pause(pause, "the login service is in maintenance");
+    }
+    const struct state state = judge_service(report, rules, service);
     if (!login || !report->has_instances || state.severity == HM_SEVERITY_CRITICAL) {
         return state;
     }

@@ -19,6 +19,7 @@ struct hm_site_report {
     enum hm_proxy_state proxies;
     bool has_instances;          /* the listing of the instances was complete */
     json_t *errors;              /* the reply to HM_TRAFFIC_REQUEST_ERRORS, or null */
+    json_t *pauses;              /* those of the survey; may be NULL */
     struct hm_buf guard_warning; /* of guard_support.h */
     /* Set by the caller, and owned by the report: */
     json_t *certificates; /* of hm_site_certificates_read; null: unknown */

@@ -24,31 +24,12 @@ static struct hm_split read_shares(json_t *shares)
     return split;
 }
 
-static void add_json(struct hm_cli *cli, const json_t *json)
-{
-    HM_LOCAL(hm_buf, text);
-    hm_json_append(json, JSON_COMPACT, &text);
-    (void)hm_cli_json_value(cli, NULL, text.data, text.size);
-}
-
-/* Sends a request, and parses its reply into `*json`, which the caller must free. */
-static int request_json(struct hm_cli *cli, enum hm_split_request number, struct hm_bytes body,
-                        uint32_t wait_ms, json_t **json)
-{
-    struct hm_cli_reply reply;
-    int code = hm_cli_request(cli, number, body.data, body.size, wait_ms, &reply);
-    *json = code == EXIT_OK ? json_loadb((const char *)reply.body, reply.size, 0, NULL) : NULL;
-    return code != EXIT_OK || *json
-               ? code
-               : hm_cli_error(cli, HM_BAD_BYTES, "the control node returned invalid JSON");
-}
-
 /* `service` is NULL for all services. */
 static int list_splits(struct hm_cli *cli, const char *service)
 {
     static const char *const headings[] = {"SERVICE", "SHARES", "NO HEALTHY INSTANCE", NULL};
     json_auto_t *all = NULL;
-    int code = request_json(cli, HM_SPLIT_REQUEST_LIST, (struct hm_bytes){0}, 0, &all);
+    int code = hm_request_report(cli, HM_SPLIT_REQUEST_LIST, (struct hm_bytes){0}, 0, &all);
     if (code != EXIT_OK) {
         return code;
     }
@@ -71,7 +52,7 @@ static int list_splits(struct hm_cli *cli, const char *service)
         hm_cli_cell(cli, "%s", name);
         hm_cli_cell(cli, "%s", hm_buf_text(&shares));
         hm_cli_cell(cli, "%s", hm_buf_text(&unavailable));
-        add_json(cli, item);
+        hm_output_report(cli, item);
     }
     hm_cli_json_close(cli);
     if (listed == 0) {
@@ -141,7 +122,7 @@ static int print_report(struct hm_cli *cli, const char *service, const struct hm
         json_object_set_new(report, "undo", json_string(hm_buf_text(&undo)));
     }
     print_warnings(cli, report);
-    add_json(cli, report);
+    hm_output_report(cli, report);
     return hm_nginx_report_missing(cli, report);
 }
 
@@ -153,7 +134,7 @@ static int change_split(struct hm_cli *cli, const char *service, const struct hm
     hm_buf_printf(&body, "%s %u%s\n", service, wait_ms,
                   hm_cli_option(cli, KEY_FORCE) ? " force" : "");
     hm_split_write(split, &body);
-    int code = request_json(cli, HM_SPLIT_REQUEST_SET, hm_buf_view(&body), wait_ms, &report);
+    int code = hm_request_report(cli, HM_SPLIT_REQUEST_SET, hm_buf_view(&body), wait_ms, &report);
     return code == EXIT_OK ? print_report(cli, service, split, report) : code;
 }
 

@@ -1,60 +1,29 @@
 #include "modules/sites/splits/split_requests.h"
 
-#include "core/base/memory.h"
 #include "core/private_api/availability_calls.h"
 #include "core/programs/hivemind/output/show.h"
 #include "core/service/availability.h"
 #include "core/service/traffic_split.h"
 #include "core/state/sites/declared_sites.h"
 #include "core/state/sites/kept_rules.h"
-#include "modules/sites/nginx_fanout.h"
+#include "modules/sites/confirmed_changes.h"
 #include "modules/sites/setting_review.h"
 #include "ngx_hivemind/protocol/requests.h"
 
 #include <hivemind/records.h>
 
 #include <jansson.h>
-#include <stdlib.h>
 
-#define CHANGES_MAX 64u
 /* The most virtual hosts that a reply lists for one split. */
 #define EXCLUDED_VHOSTS_MAX 8u
 #define LOSSES_MAX          128u /* keeps a reply within its size limit */
-/* The intervals at which a change reads this node's records, before and after they have the split.
- */
-#define RECORD_CHECK_FIRST_MS 2u
-#define RECORD_CHECK_MS       250u
-/* An nginx node that restarts, as on a reload, loses the request. */
-#define POLL_TIMEOUT_MS 1000u
-/* The least time for the commit, however short the wait for nginx is. */
-#define COMMIT_MS_MIN 1000u
 
-/* A request to set or end a split that has no reply yet. */
-struct hm_split_change {
-    uint64_t token;
+/* A change, with the values of its record parsed. */
+struct split_change {
     struct hm_name service; /* in lower case */
     struct hm_split split;
     struct hm_split previous;
-    hm_ms until;
-    uint64_t write;                /* the pending write; 0: the split is committed */
-    uint64_t index;                /* of the commit */
-    bool is_seen;                  /* this node's records have had the split */
-    struct hm_nginx_fanout fanout; /* a node is done when it applies the split */
 };
-
-static void refuse_request(struct hm_module_ctx *ctx, uint64_t token, enum hm_status status,
-                           struct hm_bytes reason)
-{
-    hm_module_reply(ctx, token, &(struct hm_reply){.status = status, .reason = reason});
-}
-
-/* Replies with `json`, and frees it. */
-static void reply_json(struct hm_module_ctx *ctx, uint64_t token, uint64_t index, json_t *json)
-{
-    HM_AUTO_FREE char *text = json_dumps(json, JSON_COMPACT);
-    json_decref(json);
-    hm_module_reply(ctx, token, &(struct hm_reply){.index = index, .body = hm_bytes_of_text(text)});
-}
 
 static json_t *list_shares(const struct hm_split *split)
 {
@@ -77,7 +46,7 @@ static bool is_share_empty(const struct hm_service_availability *service,
 /* Returns HM_OK if every tag with a share has a healthy instance. Otherwise appends the reason to
  * `why`. */
 static enum hm_status check_instances(const struct hm_module_ctx *ctx,
-                                      const struct hm_split_change *change, struct hm_buf *why)
+                                      const struct split_change *change, struct hm_buf *why)
 {
     const char *service = change->service.text;
     HM_LOCAL(hm_service_availability, availability);
@@ -147,7 +116,7 @@ static void show_route_losses(const struct hm_module_ctx *ctx, const struct hm_n
 }
 
 /* Adds the exclusions of the new split to `out`, and what the change makes unavailable. */
-static void describe_effect(const struct hm_module_ctx *ctx, const struct hm_split_change *change,
+static void describe_effect(const struct hm_module_ctx *ctx, const struct split_change *change,
                             json_t *out)
 {
     HM_LOCAL(hm_service_availability, before);
@@ -203,7 +172,7 @@ void hm_split_requests_list(struct hm_module_ctx *ctx, const struct hm_role_requ
             json_array_append_new(list, describe_split(ctx, &service, &split));
         }
     }
-    reply_json(ctx, request->token, 0, list);
+    hm_confirmed_changes_reply(ctx, request->token, 0, list);
 }
 
 void hm_split_requests_get(struct hm_module_ctx *ctx, const struct hm_role_request *request)
@@ -215,41 +184,30 @@ void hm_split_requests_get(struct hm_module_ctx *ctx, const struct hm_role_reque
 
 /* ---- changes ---- */
 
-static const struct hm_module_record *find_record(const struct hm_module_ctx *ctx,
-                                                  const struct hm_split_change *change)
-{
-    return hm_role_record(ctx, HM_SCOPE_SPLITS, hm_name_bytes(&change->service));
-}
-
 /* Parses and validates a request. Returns an error status after appending the reason to `why`. */
 static enum hm_status read_change(struct hm_module_ctx *ctx, struct hm_bytes body,
-                                  struct hm_split_change *change, struct hm_buf *why)
+                                  struct hm_confirmed_change *pending, struct hm_buf *why)
 {
     struct hm_bytes line = {0};
-    struct hm_name timeout;
+    struct split_change change = {};
     (void)hm_text_line(&body, &line);
-    if (!hm_text_name(&line, &change->service) || !hm_name_is_service(&change->service) ||
-        !hm_text_name(&line, &timeout)) {
-        hm_buf_append_text(why, "invalid request: expected a service name and a timeout");
+    if (!hm_confirmed_change_read_head(pending, ctx, &line, why) ||
+        !hm_split_read(body, &change.split, why)) {
         return HM_BAD_ARGUMENT;
     }
-    uint64_t wait_ms = strtoull(timeout.text, NULL, 10);
-    change->service = hm_name_lower(&change->service);
-    change->until = hm_module_now(ctx) + hm_min(wait_ms, (uint64_t)HM_SPLIT_WAIT_MS_MAX);
-    if (!hm_split_read(body, &change->split, why)) {
-        return HM_BAD_ARGUMENT;
-    }
+    change.service = pending->service;
     bool is_forced = hm_text_is(hm_text_word(&line), "force");
     if (!is_forced &&
-        hm_setting_review_versions_disagree(ctx, &change->service, &change->split, why)) {
+        hm_setting_review_versions_disagree(ctx, &change.service, &change.split, why)) {
         hm_buf_append_text(why, ", or use --force. The split was not changed");
         return HM_CONFLICT;
     }
-    return change->split.count ? check_instances(ctx, change, why) : HM_OK;
+    hm_split_write(&change.split, &pending->value);
+    return change.split.count ? check_instances(ctx, &change, why) : HM_OK;
 }
 
 /* After a restore, the previous split is the split that nginx keeps. */
-static void read_previous(const struct hm_module_ctx *ctx, struct hm_split_change *change)
+static void read_previous(const struct hm_module_ctx *ctx, struct hm_confirmed_change *change)
 {
     HM_LOCAL(hm_kept_report, kept);
     const struct hm_records *records = hm_module_records(ctx);
@@ -260,194 +218,63 @@ static void read_previous(const struct hm_module_ctx *ctx, struct hm_split_chang
         record = hm_records_of(records, HM_SCOPE_SPLITS, service);
     }
     if (record) {
-        (void)hm_split_read(record->value, &change->previous, nullptr);
+        hm_buf_set(&change->previous, record->value);
     }
 }
 
-/* Writes the split, and after a restore also the decision. Returns the id of the write. */
-static uint64_t write_split(struct hm_module_ctx *ctx, const struct hm_split_change *change)
+static void explain_failure(const struct hm_confirmed_change *change, enum hm_status status,
+                            struct hm_bytes cause, struct hm_buf *why)
 {
-    HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_buf, value);
-    const struct hm_module_record *record = find_record(ctx, change);
-    const struct hm_bytes service = hm_name_bytes(&change->service);
-    const struct hm_bytes decision = hm_restore_decision_key(HM_SCOPE_SPLITS, service, &arena);
-    hm_split_write(&change->split, &value);
-    struct hm_module_condition same = {hm_name_of(HM_SCOPE_SPLITS), service,
-                                       record ? record->index : 0};
-    struct hm_module_change changes[] = {
-        {same.scope, service, value.size > 0, hm_buf_view(&value)},
-        {hm_name_of(HM_SCOPE_RESTORE), decision, true},
-    };
-    const bool decides = hm_restore_needs_decision(hm_module_records(ctx), decision);
-    return hm_module_write(ctx, &(struct hm_module_write){&same, 1, changes, decides ? 2 : 1},
-                           hm_max(change->until, hm_module_now(ctx) + COMMIT_MS_MIN));
+    const char *service = change->service.text;
+    if (status == HM_CONFLICT) {
+        hm_buf_printf(why, "cannot change the split of %s: it was changed at the same time. ",
+                      service);
+    } else {
+        hm_buf_printf(why, "cannot commit the split of %s: %.*s. ", service, HM_TEXT(cause));
+    }
+    if (status == HM_FULL) {
+        hm_buf_append_text(why, "Run `hivemind split` to list the splits, and `hivemind split "
+                                "NAME --clear` to end a split");
+    } else {
+        hm_buf_printf(why, "Run `hivemind split %s` to see the current split%s", service,
+                      status == HM_CONFLICT ? "" : HM_SPLIT_ROLLBACK_ADVICE);
+    }
 }
 
-/* The write is conditional, so that `previous` is the split that the change replaces. */
+static void describe_change(const struct hm_module_ctx *ctx,
+                            const struct hm_confirmed_change *committed, json_t *report)
+{
+    struct split_change change = {.service = committed->service};
+    (void)hm_split_read(hm_buf_view(&committed->value), &change.split, nullptr);
+    (void)hm_split_read(hm_buf_view(&committed->previous), &change.previous, nullptr);
+    json_object_set_new(report, "shares", list_shares(&change.split));
+    json_object_set_new(report, "previous", list_shares(&change.previous));
+    describe_effect(ctx, &change, report);
+    bool is_mixed = hm_setting_review_mixes_protocols(ctx, &change.service, &change.split);
+    json_object_set_new(report, "mixed_protocols", json_boolean(is_mixed));
+}
+
+static const struct hm_confirmed_kind split_kind = {HM_SCOPE_SPLITS, HM_NGINX_REQUEST_SPLIT,
+                                                    explain_failure, describe_change};
+
+/* After a restore, the write also has the decision. */
 void hm_split_requests_set(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
-    struct hm_split_requests *requests = hm_module_state(ctx);
-    struct hm_split_change change = {.token = request->token};
+    HM_LOCAL(hm_confirmed_change, change);
     HM_LOCAL(hm_buf, why);
+    HM_LOCAL(hm_arena, arena);
+    change.kind = &split_kind;
+    change.token = request->token;
     enum hm_status status = read_change(ctx, request->body, &change, &why);
-    if (status == HM_OK && requests->count == CHANGES_MAX) {
-        hm_buf_printf(&why, "too many pending splits (limit: %u): try again", CHANGES_MAX);
-        status = HM_BUSY;
-    }
     if (status != HM_OK) {
-        refuse_request(ctx, request->token, status, hm_buf_view(&why));
+        hm_module_reply(ctx, request->token,
+                        &(struct hm_reply){.status = status, .reason = hm_buf_view(&why)});
         return;
     }
     read_previous(ctx, &change);
-    change.write = write_split(ctx, &change);
-    HM_APPEND(requests->changes, requests->count) = change;
-}
-
-static void remove_change(struct hm_split_requests *requests, struct hm_split_change *change)
-{
-    hm_nginx_fanout_fini(&change->fanout);
-    *change = requests->changes[--requests->count];
-}
-
-static void refuse_write(struct hm_module_ctx *ctx, const struct hm_split_change *change,
-                         const struct hm_reply *reply)
-{
-    HM_LOCAL(hm_buf, why);
-    const char *service = change->service.text;
-    if (reply->status == HM_CONFLICT) {
-        hm_buf_printf(&why, "cannot change the split of %s: it was changed at the same time. ",
-                      service);
-    } else {
-        hm_buf_printf(&why, "cannot commit the split of %s: %.*s. ", service,
-                      HM_TEXT(reply->reason.size
-                                  ? reply->reason
-                                  : hm_bytes_of_text(hm_status_text(reply->status))));
-    }
-    if (reply->status == HM_FULL) {
-        hm_buf_append_text(&why, "Run `hivemind split` to list the splits, and `hivemind split "
-                                 "NAME --clear` to end a split");
-    } else {
-        hm_buf_printf(&why, "Run `hivemind split %s` to see the current split%s", service,
-                      reply->status == HM_CONFLICT ? "" : HM_SPLIT_ROLLBACK_ADVICE);
-    }
-    refuse_request(ctx, change->token, reply->status, hm_buf_view(&why));
-}
-
-void hm_split_requests_on_written(struct hm_module_ctx *ctx, uint64_t write,
-                                  const struct hm_reply *reply)
-{
-    struct hm_split_requests *requests = hm_module_state(ctx);
-    struct hm_split_change *change =
-        HM_FIND(requests->changes, requests->count, one, one->write == write);
-    if (!change) {
-        return;
-    }
-    if (reply->status != HM_OK) {
-        refuse_write(ctx, change, reply);
-        remove_change(requests, change);
-        return;
-    }
-    change->write = 0;
-    change->index = reply->index;
-    hm_nginx_fanout_init(&change->fanout, ctx);
-    hm_module_wake(ctx, hm_module_now(ctx));
-}
-
-/* ---- waiting for nginx ---- */
-
-void hm_split_requests_on_reply(struct hm_module_ctx *ctx, uint64_t id,
-                                const struct hm_reply *reply)
-{
-    struct hm_split_requests *requests = hm_module_state(ctx);
-    HM_EACH(requests->changes, requests->count, change) {
-        struct hm_nginx_target *target =
-            hm_nginx_fanout_end_request(&change->fanout, id, hm_module_now(ctx));
-        if (target) {
-            target->is_done = reply->status == HM_OK;
-            hm_module_wake(ctx, hm_module_now(ctx));
-        }
-    }
-}
-
-/* Sends the polls that are due, and returns the time of the next poll. */
-static hm_ms poll_proxies(struct hm_module_ctx *ctx, struct hm_split_change *change)
-{
-    HM_LOCAL(hm_buf, body);
-    hm_buf_printf(&body, "%s\n", change->service.text);
-    hm_split_write(&change->split, &body);
-    return hm_nginx_fanout_send(&change->fanout, ctx, HM_NGINX_REQUEST_SPLIT, hm_buf_view(&body),
-                                POLL_TIMEOUT_MS);
-}
-
-static void report_change(struct hm_module_ctx *ctx, const struct hm_split_change *change)
-{
-    json_t *missing = json_array();
-    HM_EACH(change->fanout.targets, change->fanout.count, target) {
-        if (!target->is_done) {
-            json_array_append_new(missing, json_string(target->name.text));
-        }
-    }
-    json_t *report =
-        json_pack("{s:s, s:o, s:o, s:I, s:I, s:o, s:o}", "service", change->service.text, "shares",
-                  list_shares(&change->split), "previous", list_shares(&change->previous), "index",
-                  (json_int_t)change->index, "total", (json_int_t)change->fanout.count, "missing",
-                  missing, "failed", hm_nginx_list_failed(ctx));
-    describe_effect(ctx, change, report);
-    bool is_mixed = hm_setting_review_mixes_protocols(ctx, &change->service, &change->split);
-    json_object_set_new(report, "mixed_protocols", json_boolean(is_mixed));
-    reply_json(ctx, change->token, change->index, report);
-}
-
-/* Returns true if this node's records have the split of the change. */
-static bool is_current(const struct hm_module_ctx *ctx, const struct hm_split_change *change)
-{
-    HM_LOCAL(hm_buf, value);
-    const struct hm_module_record *record = find_record(ctx, change);
-    hm_split_write(&change->split, &value);
-    return record ? hm_bytes_equal(record->value, hm_buf_view(&value)) : value.size == 0;
-}
-
-/* Replies to a committed change if its result is known. Returns true if it has replied. */
-static bool finish_change(struct hm_module_ctx *ctx, struct hm_split_change *change, hm_ms now)
-{
-    bool has_split = is_current(ctx, change);
-    bool is_late = now >= change->until;
-    change->is_seen |= has_split || (change->index && hm_module_index(ctx) >= change->index);
-    /* Without an index, the log did not report whether the condition of the write held. */
-    if (!has_split && (change->is_seen || (is_late && change->index == 0))) {
-        refuse_write(ctx, change, &(struct hm_reply){.status = HM_CONFLICT});
-        return true;
-    }
-    if (is_late || (has_split && hm_nginx_fanout_is_done(&change->fanout))) {
-        report_change(ctx, change);
-        return true;
-    }
-    return false;
-}
-
-hm_ms hm_split_requests_tick(struct hm_module_ctx *ctx, hm_ms now)
-{
-    struct hm_split_requests *requests = hm_module_state(ctx);
-    hm_ms next = HM_NEVER;
-    for (size_t i = requests->count; i > 0; i--) {
-        struct hm_split_change *change = &requests->changes[i - 1];
-        if (change->write) {
-            continue;
-        }
-        if (finish_change(ctx, change, now)) {
-            remove_change(requests, change);
-            continue;
-        }
-        next = hm_min(next, hm_min(change->until, poll_proxies(ctx, change)));
-        /* No hook reports when this node applies the record. */
-        next = hm_min(next, now + (change->is_seen ? RECORD_CHECK_MS : RECORD_CHECK_FIRST_MS));
-    }
-    return next;
-}
-
-void hm_split_requests_fini(struct hm_module_ctx *ctx)
-{
-    struct hm_split_requests *requests = hm_module_state(ctx);
-    HM_FREE_ALL(requests->changes, requests->count, change, hm_nginx_fanout_fini(&change->fanout));
+    const struct hm_module_change decision = {
+        hm_name_of(HM_SCOPE_RESTORE),
+        hm_restore_decision_key(HM_SCOPE_SPLITS, hm_name_bytes(&change.service), &arena), true};
+    const bool decides = hm_restore_needs_decision(hm_module_records(ctx), decision.key);
+    hm_confirmed_changes_begin(ctx, &change, decides ? &decision : nullptr);
 }

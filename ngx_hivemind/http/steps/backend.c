@@ -12,6 +12,7 @@
 #include "ngx_hivemind/http/retries.h"
 #include "ngx_hivemind/http/service_summary.h"
 #include "ngx_hivemind/http/steps/connection_reuse.h"
+#include "ngx_hivemind/http/steps/pause.h"
 #include "ngx_hivemind/http/sticky_sessions.h"
 #include "ngx_hivemind/http/target_access.h"
 #include "ngx_hivemind/http/timeouts.h"
@@ -83,6 +84,12 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
     if (apply_service_settings(request, &is_sticky, &cookie) != NGX_OK ||
         !ngx_http_hivemind_apply_timeout(request->r, &request->timeout)) {
         return NGX_ERROR;
+    }
+    if (request->has_rules && ngx_http_hivemind_is_target_paused(request)) {
+        request->outcome.reason = NGX_HIVEMIND_PAUSED_TARGET;
+        request->r->upstream->cacheable = 0;
+        pc->name = peer->group;
+        return NGX_BUSY;
     }
     const uint64_t generation = hm_table_generation(&ngx_hivemind_table);
     enum hm_status status = ngx_hivemind_choose(peer, &endpoint);

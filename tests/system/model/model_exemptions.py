@@ -37,12 +37,6 @@ def may_pass_while_settling(request):
     return bool(request.forwarded_host)
 
 
-def may_lack_guards(router, request, response):
-    """While a service has no instance, status 502 does not show whether its guards admit the client ("Guards" in sites.md)."""
-    site = router.site_of(request.domain)
-    return response.status == 502 and bool(site) and router.has_guards(site)
-
-
 def may_have_other_aliases(earlier, router, request):
     """Below a wildcard, the service of a name decides which pages a route with `strip` leads to, and so which allowlists protect
     that alias (rule 3 in sites.md). An announcement can change that service."""

@@ -367,7 +367,7 @@ def check_counted_service(run):
 def check_allowlists_stay(run):
     """Compares with every earlier response since the last site command or restore, so a name can also vanish in between."""
     for (proxy, request), response in run.responses.items():
-        if is_decided(run, request, response) and request in run.denials and not exemptions.may_pass_while_settling(request):
+        if is_decided(response) and request in run.denials and not exemptions.may_pass_while_settling(request):
             was_denied, earlier = run.denials[request]
             ensure(was_denied == is_denial(response) or exemptions.may_have_other_aliases(earlier, run.router, request)
                    or exemptions.may_have_other_guards(earlier, run.router, request),
@@ -395,9 +395,9 @@ def is_denial(response):
     return response.status in (302, 303, 400, 401, 403)
 
 
-def is_decided(run, request, response):
+def is_decided(response):
     """Whether the response shows if the rules admit the client."""
-    return response.status != 404 and not response.has_failed_login and not exemptions.may_lack_guards(run.router, request, response)
+    return response.status != 404 and not response.has_failed_login
 
 
 def destination_of(response):

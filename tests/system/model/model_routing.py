@@ -250,8 +250,7 @@ class Router:
         if rules.routes and "/../" in request.path or rules.has_login and request.path.startswith("//") or len(logins) > 1:
             return Expectation(denial | {400})
         if denial:
-            has_instance = not guards or Pool(self.state, rules.service, site, request.preview).candidates()[0]
-            return Expectation(denial if has_instance else denial | {502})
+            return Expectation(denial)
         if target := self.committed.redirect_target(site):
             return Expectation({308}, location=f"http://{target}{request.path}")
         expectation = self.serve(request, site, rules)

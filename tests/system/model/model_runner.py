@@ -184,7 +184,7 @@ class Run:
 
     def note_denials(self):
         self.denials.update({request: (invariants.is_denial(response), self.router)
-                             for (_, request), response in self.settled_responses().items() if invariants.is_decided(self, request, response)})
+                             for (_, request), response in self.settled_responses().items() if invariants.is_decided(response)})
 
     def note_withdrawn_sites(self):
         now = time.monotonic()

@@ -1,7 +1,9 @@
 """A cluster whose nginx nodes run the generated configuration, and backends for its sites."""
 
 import contextlib
+import http.client
 import http.server
+import json
 import re
 import signal
 import ssl
@@ -9,7 +11,7 @@ import subprocess
 import threading
 
 import namespaces
-from cluster import Cluster, free_ports, until
+from cluster import DEADLINE_S, Cluster, free_ports, until
 from generated_config import install_files
 from nginx_program import load_stream_directive, nginx_command
 from paths import NGINX_STREAM_MODULE
@@ -134,6 +136,13 @@ class Sites(contextlib.ExitStack):
                 until("the host is ready", host.is_healthy)
             self.push(stack.pop_all())
         return self
+
+    def request_api(self, method, path, token, body=None):
+        """Returns the status and the JSON of a request to the HTTP API."""
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.api, timeout=DEADLINE_S)) as connection:
+            connection.request(method, path, json.dumps(body) if body is not None else None, {"Authorization": f"Bearer {token}"})
+            response = connection.getresponse()
+            return response.status, json.loads(response.read())
 
     def expect(self, wanted, *request, **more):
         """Waits until both nginx instances give this response."""

@@ -2,8 +2,6 @@
 
 import collections
 import contextlib
-import http.client
-import json
 import os
 import re
 import shlex
@@ -107,12 +105,6 @@ class Deployment(Sites):
             done.set()
             thread.join()
         assert list(statuses) == ["200"], statuses
-
-    def request_api(self, method, path, token, body=None):
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.api, timeout=DEADLINE_S)) as connection:
-            connection.request(method, path, json.dumps(body) if body else None, {"Authorization": f"Bearer {token}"})
-            response = connection.getresponse()
-            return response.status, json.loads(response.read())
 
 
 def follow_manual(sites):

@@ -18,6 +18,8 @@ tests:
       - {series: 'hivemind_removal_brake_hosts{job="hivemind", instance="c1"}', values: "7x10"}
       - {series: 'hivemind_removal_brake_hosts{job="hivemind", instance="c2"}', values: "7x10"}
       - {series: 'hivemind_site_unavailable{job="hivemind", instance="c1", service="shop", site="shop.example"}', values: "1x10"}
+      - {series: 'hivemind_pause_end_seconds{job="hivemind", instance="c1", service="wiki"}', values: "300x10"}
+      - {series: 'hivemind_pause_end_seconds{job="hivemind", instance="c1", service="blog"}', values: "3600x10"}
       - {series: 'hivemind_service_down{job="hivemind", instance="c1", service="web"}', values: "1x10"}
       - {series: 'hivemind_service_down{job="hivemind", instance="c2", service="web"}', values: "1x10"}
       - {series: 'hivemind_dns_secondary_expires_seconds{instance="c1", zone="example.org"}', values: "180000-60x20"}
@@ -71,6 +73,13 @@ tests:
             exp_annotations:
               summary: "Site shop.example is unavailable"
               action: "`hivemind doctor` reports the cause, and `hivemind services shop` lists the instances"
+      - alertname: HivemindPauseOverdue
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: hivemind, service: wiki}
+            exp_annotations:
+              summary: "Service wiki is still paused after the planned end"
+              action: "Run `hivemind resume wiki`, or repeat `hivemind pause` to extend the pause"
       - alertname: HivemindServiceDown
         eval_time: 10m
         exp_alerts:

@@ -473,7 +473,7 @@ def test_an_instance_whose_check_is_lost_is_not_served():
         await_served("db", "both", "plain", "web")
 
 
-def test_drains_and_ttls_are_restored():
+def test_drains_ttls_and_pauses_are_restored():
     with Cluster() as cluster:
         text = "control: {bootstrap: true}\nservices: [{name: declared, port: 81}]\n"
         node = cluster.add("c1", free_ports(1)[0], "control, host", text).start()
@@ -489,6 +489,7 @@ def test_drains_and_ttls_are_restored():
             run_ok(node, "drain", name)
         assert node.json("services", "long")[0]["tags"] == node.json("services", "new")[0]["tags"]
         run_ok(node, "announce", "short", 80, "--check", "none", "--ttl", "3s")
+        run_ok(node, "pause", "new")
         run_ok(node, "control backup", file)
         node.kill()
         shutil.rmtree(node.data)
@@ -497,8 +498,10 @@ def test_drains_and_ttls_are_restored():
         for _ in range(2):
             until("the node is ready", node.start().is_healthy)
             until("the drains remain, and the short TTL has expired", lambda: read_served() == expected)
+            until("the pause remains", lambda: [pause["service"] for pause in node.json("pause") or []] == ["new"])
             assert node.stop() == 0
         assert "old:80" in done.stdout and "new:80" not in done.stdout, done
+        assert "`hivemind resume NAME`: new\n" in done.stdout, done
 
 
 def test_an_offline_machine_regains_its_services():

@@ -88,6 +88,10 @@ def test_metrics_describe_a_running_cluster():
         assert h1.cli("announce", "shop", "81", "--vhost", "beta.corp.internal").returncode == 0
         until("one site is unavailable", lambda: "hivemind_site_unavailable{" in c1.cli("metrics").stdout)
         output |= check(c1.cli("metrics").stdout)
+        assert c1.cli("pause", "shop").returncode == 0
+        paused = c1.cli("metrics").stdout
+        assert 'hivemind_pause_end_seconds{service="shop"}' in paused and "hivemind_site_unavailable{" not in paused
+        output |= check(paused)
         assert h1.cli("withdraw", "shop").returncode == 0
         h1.kill()
         until("it is removed", lambda: metrics(c1).get(("hivemind_events_total", 'kind="member_failed"')) == 1)

@@ -57,7 +57,7 @@ READERS = {
     "vip": ["vip list", "vip move 10.9.0.100 n2", "vip move 10.9.0.100 c1", "vip remove 10.9.0.100", "vip add 10.9.0.100 --service web", "dns export home.arpa"],
     "nginx": ["https list", "https export shop.example", "https renew shop.example", "https remove own.example", "https off", "https add CERTIFICATE",
               "https on --yes --directory AUTHORITY", "announce in 80 --vhost in.home.arpa", "services", "VISIT", "VISIT"],
-    "control": ["split", "split web", "split web v1=100", "split web --clear", "services", "services web", "doctor", "VISIT", "VISIT"],
+    "control": ["split", "split web", "split web v1=100", "split web --clear", "pause", "pause web", "resume web", "services", "services web", "doctor", "VISIT", "VISIT"],
     "http": ["GET kv/?recurse", "GET kv/?keys&separator=/", "GET kv/lock", "GET kv/a/b?raw", "GET session/list", "GET session/node/c1", "GET session/info/SESSION",
              "PUT session/renew/SESSION", "PUT session/destroy/SESSION", "PUT kv/lock?acquire=SESSION", "PUT kv/lock?release=SESSION", "PUT kv/gone?acquire=SESSION",
              "PUT kv/a/b?cas=1", "DELETE kv/?recurse"],
@@ -65,7 +65,7 @@ READERS = {
 OF_ALL = ["status --all", "metrics", "doctor", "events", "GET status"]
 SCOPES = """dc.state dc.gips dns.zones dns.zones_named dns.zones_consul dns.zone_options dns.zone_records dns.zone_files dns.zone_updates dns.secrets
             dns.vhosts_allow store.datasets autoscaler.orders vip.addresses nginx.https http.keys http.key_sessions http.key_delays
-            dc.dns dc.federation vip.dns dns.approvals control.splits control.restore nginx.kept_rules"""
+            dc.dns dc.federation vip.dns dns.approvals control.splits control.pauses control.restore nginx.kept_rules"""
 ROLE_OF = {scope: scope.split(".")[0] for scope in SCOPES.split()}
 
 
@@ -117,7 +117,7 @@ dns:
         for node, lines in (
                 (self.nodes[1], [f"announce web {port} --tag v2 --backup"]),
                 (c1, [f"announce web {port} --vhost shop.example --vhost own.example --tag v1", "split web v1=100 v2=0",
-                      "announce in 80 --vhost in.home.arpa --internal", "dns key add dhcp",
+                      "announce in 80 --vhost in.home.arpa --internal", "pause in --except private --message soon", "dns key add dhcp",
                       "dns add home.arpa pc 60 A 192.0.2.2", "dns add signed.arpa s 60 SRV '1 1 80 pc'", "store create blog", "store set blog k f=1",
                       "vip add 10.9.0.100 --service web", f"dc add far,127.0.0.1,{self.far.port} --as own",
                       "dc gip add shop.home.arpa --service web --address 203.0.113.1", "https add CERTIFICATE", "https on --yes --directory AUTHORITY"]),

@@ -168,6 +168,75 @@ TEST(the_route_of_a_service_has_its_current_guards)
     assert_true(has_guards(&proxy, "api", ""));
 }
 
+TEST(a_service_without_instances_has_its_guards)
+{
+    HM_LOCAL(proxy, proxy);
+    struct world *world = start_proxy(&proxy);
+    declare(world, SHOP, "shop", "10.0.0.1");
+    assert_true(has_guards(&proxy, "shop", "\n/ 10.0.0.1"));
+    declare(world, SHOP, "shop", "any");
+    publish(&proxy);
+    hm_site_find(&proxy.table, HM_ROUTE_SERVICE, hm_bytes_of_text("shop"), &proxy.site);
+    assert_int_equal(proxy.site.status, HM_NOT_FOUND);
+}
+
+TEST(a_pause_needs_no_instance_and_an_invalid_pause_exempts_no_client)
+{
+    static const struct {
+        const char *value;
+        uint64_t end_ms;
+        const char *except;
+        const char *message;
+    } rows[] = {
+        {"5000 10.0.0.1,private  two  spaces ", 5000, "10.0.0.1,private", " two  spaces "},
+        {"5000 - ", 5000, "", ""},
+        {"5000 private a\nonly=any", 0, "", ""},
+        {"5000 0.0.0.0/0 a", 0, "", ""},
+        {"5000 any a", 0, "", ""},
+        {"99999999999999999999 private a", 0, "", ""},
+        {"soon", 0, "", ""},
+    };
+    HM_LOCAL(proxy, proxy);
+    struct world *world = start_proxy(&proxy);
+    publish(&proxy);
+    assert_false(hm_table_has_pauses(&proxy.table));
+    HM_EACH(rows, HM_COUNT(rows), row) {
+        struct hm_pause pause;
+        assert_int_equal(write_record(world, HM_SCOPE_PAUSES, "shop", row->value), HM_OK);
+        assert_false(is_closed(&proxy, HM_ROUTE_SERVICE, "Shop"));
+        assert_true(hm_table_has_pauses(&proxy.table));
+        assert_true(hm_site_find_pause(&proxy.site, &pause));
+        assert_int_equal(pause.end_ms, row->end_ms);
+        assert_true(hm_text_is(pause.except, row->except));
+        assert_true(hm_text_is(pause.message, row->message));
+    }
+}
+
+TEST(a_withdrawn_name_of_a_paused_service_keeps_its_route)
+{
+    HM_LOCAL(proxy, proxy);
+    struct world *world = start_proxy(&proxy);
+    const struct hm_bytes name = hm_bytes_of_text(SHOP);
+    assert_true(announce(world, FIRST, "shop", SHOP, ""));
+    publish(&proxy);
+    assert_true(announce(world, FIRST, "other", "", ""));
+    publish(&proxy);
+    hm_catalog_tick(proxy.catalog, 60'000);
+    publish(&proxy);
+    assert_int_equal(hm_site_find(&proxy.table, HM_ROUTE_VHOST, name, &proxy.site)->status,
+                     HM_NOT_FOUND);
+    assert_int_equal(write_record(world, HM_SCOPE_PAUSES, "shop", "5000 - "), HM_OK);
+    assert_false(is_closed(&proxy, HM_ROUTE_VHOST, SHOP));
+    assert_string_equal(proxy.site.declaration.service.text, "shop");
+    const struct hm_change resumption = {hm_name_of(HM_SCOPE_PAUSES), hm_bytes_of_text("shop")};
+    assert_int_equal(
+        apply(world, &HM_MSG(request_write, .changes = &resumption, .changes_count = 1)), HM_OK);
+    publish(&proxy);
+    assert_int_equal(hm_site_find(&proxy.table, HM_ROUTE_VHOST, name, &proxy.site)->status,
+                     HM_NOT_FOUND);
+    assert_false(hm_table_has_pauses(&proxy.table));
+}
+
 TEST(undeclared_subdomains_follow_a_declared_wildcard)
 {
     HM_LOCAL(proxy, proxy);

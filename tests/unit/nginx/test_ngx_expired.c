@@ -65,7 +65,8 @@ static void expect_loaded(struct saved *saved, uint32_t boot, const char *expect
         const struct hm_route_key key = key_of(HM_ROUTE_SERVICE, *service);
         struct hm_route route;
         if (find_route(&table, HM_ROUTE_SERVICE, *service, &route)) {
-            hm_buf_printf(&loaded, "%s ", *service);
+            bool has_only_pause = route.endpoint_count == 0 && hm_route_is_paused(&route);
+            hm_buf_printf(&loaded, "%s%s ", *service, has_only_pause ? "[paused]" : "");
         }
         if (hm_route_keys_find(&file.withheld, &key) != HM_INDEX_END) {
             hm_buf_printf(&loaded, "(%s) ", *service);
@@ -76,6 +77,20 @@ static void expect_loaded(struct saved *saved, uint32_t boot, const char *expect
     hm_table_file_close(&file);
     hm_writer_close(&writer);
     hm_table_close(&table);
+}
+
+TEST(a_withheld_service_stays_paused)
+{
+    struct saved saved;
+    open_saved(&saved);
+    struct hm_route_draft draft = {.rules = hm_bytes_of_text("\n" HM_RULE_PAUSE "5000 - ")};
+    struct hm_table_endpoint endpoint = {.weight = 1, .boot = FIRST_BOOT, .host = hm_name_of("a")};
+    assert_true(hm_addr_parse("10.0.0.1", 32768, &endpoint.addr));
+    hm_route_draft_add(&draft, &endpoint, nullptr, 0);
+    assert_int_equal(put_service(&saved.writer, "wiki", &draft), HM_OK);
+    put_site(&saved, "wiki", "\ndeclared\nonly=10.0.0.0/8");
+    expect_loaded(&saved, SECOND_BOOT, "wiki[paused] (wiki) ");
+    close_saved(&saved);
 }
 
 TEST(every_kind_of_restriction_withholds_the_containers_of_its_host)

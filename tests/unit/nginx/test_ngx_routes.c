@@ -481,7 +481,9 @@ TEST(the_allowlist_of_another_service_protects_no_instance, set_up, tear_down)
     add_vhost(fixture, "intra.example", "other");
     add_intra(fixture, 1, HM_INTERNAL_TAG);
     (void)builder(fixture, "intra.example");
-    assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route));
+    assert_true(
+        find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route)); /* for its guards */
+    assert_int_equal(route.endpoint_count, 0);
     add_vhost(fixture, "intra.example", "intra");
     assert_int_equal(builder(fixture, "intra.example").endpoint_count, 1);
 }

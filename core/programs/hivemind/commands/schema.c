@@ -32,7 +32,7 @@ static int run_schema(struct hm_invocation *invocation)
 
 const struct hm_command hm_command_schema = {
     .name = "schema",
-    .help = "print the JSON Schema or the reference of the configuration",
+    .help = "print the configuration's JSON Schema or reference",
     .doc =
         "Print the JSON Schema of the configuration, including the keys of all installed modules.",
     .is_local = true,

@@ -11,7 +11,7 @@ static int run_version(struct hm_invocation *)
 
 const struct hm_command hm_command_version = {
     .name = "version",
-    .help = "print the version of this program",
+    .help = "print the version",
     .doc = "Print the version of this program. `hivemind status` shows the version of the running "
            "node.",
     .is_local = true,

@@ -408,8 +408,10 @@ static error_t parse_option(int key, char *arg, struct argp_state *state)
         size_t index = command_index(command, key);
         if (!command->option && arg && invocation->texts[index] &&
             strcmp(arg, invocation->texts[index]) != 0) {
-            argp_error(state, "--%s can be given only once. Run the command once for each value",
-                       command->options[index].name);
+            const bool is_list = strchr(command->options[index].arg, ',') != nullptr;
+            argp_error(state, "--%s can be given only once. %s", command->options[index].name,
+                       is_list ? "Separate the values with commas"
+                               : "Run the command once for each value");
         }
         invocation->texts[index] = arg ? arg : "";
         if (command->option) {

@@ -79,6 +79,8 @@ static const struct {
     {"NAME", "services", "service", {"services"}},
     {"NAME", "drain", "service", {"services"}},
     {"NAME", "undrain", "service", {"services"}},
+    {"NAME", "pause", "service", {"services"}},
+    {"NAME", "resume", "paused service", {"pause"}},
     {"NAME", "service", "service", {"services"}},
     {"NAME", "host", "node", {"members"}},
     {"NAME", "log", "log", {"log", "list"}},

@@ -3,6 +3,7 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/programs/hivemind/output/host_changes.h"
+#include "core/service/service_pause.h"
 #include "core/service/traffic_split.h"
 #include "core/state/view/members.h"
 #include "core/state/view/view.h"
@@ -194,7 +195,8 @@ static void learn_membership(struct hm_event_host *host, const struct hm_message
     }
 }
 
-/* Marks the service of a split, or the service for which a virtual host is granted or reserved. */
+/* Marks the service of a split or a pause, or the service for which a virtual host is granted or
+ * reserved. */
 static void learn_record(struct hm_event_hosts *hosts, const struct hm_change *change)
 {
     struct hm_vacant_vhost vacant;
@@ -204,7 +206,8 @@ static void learn_record(struct hm_event_hosts *hosts, const struct hm_change *c
     } else if (hm_name_is(&change->scope, "vhosts_reserved") &&
                hm_view_read_reserved(change->value, &vacant)) {
         owner = vacant.service;
-    } else if (hm_name_is(&change->scope, HM_SCOPE_SPLITS)) {
+    } else if (hm_name_is(&change->scope, HM_SCOPE_SPLITS) ||
+               hm_name_is(&change->scope, HM_SCOPE_PAUSES)) {
         (void)!hm_name_set(&owner, (const char *)change->key.data, change->key.size);
     }
     if (owner.size) {

@@ -2,6 +2,7 @@
 
 #include "core/programs/hivemind/output/service_errors.h"
 #include "core/programs/hivemind/problems/failed_nodes.h"
+#include "core/programs/hivemind/problems/paused_services.h"
 #include "core/programs/hivemind/problems/problem_tracking.h"
 #include "core/programs/hivemind/problems/undecided_rules.h"
 #include "core/programs/hivemind/problems/voter_state.h"
@@ -173,6 +174,7 @@ static void check_queries(struct report *report)
         [HM_SURVEY_BROKEN_ROUTES] = "routes",
         [HM_SURVEY_TOKEN_LIFETIMES] = "lifetimes of the join tokens",
         [HM_SURVEY_UNDECIDED_RULES] = "rules that nginx keeps after a restore",
+        [HM_SURVEY_PAUSES] = "paused services",
         [HM_SURVEY_SPLITS] = "traffic splits",
         [HM_SURVEY_TRAFFIC] = "traffic figures",
         [HM_SURVEY_SITES] = "outages",
@@ -282,6 +284,12 @@ static void check_roles(struct report *report)
 
 /* ---- services ---- */
 
+/* The outage of a paused service is planned, so only the pause is reported. */
+static bool is_paused(const struct report *report, const struct hm_name *service)
+{
+    return hm_paused_services_find(report->survey->pauses, service) != nullptr;
+}
+
 static void set_cause(struct report *report, enum hm_cause cause)
 {
     hm_problem_list_set_cause(&report->list, hm_cause_name(cause));
@@ -384,13 +392,13 @@ static void check_service(struct report *report, const struct hm_service_summary
                            "hivemind services %s", name);
 }
 
-/* Returns true if the service has no instance and is not in the set `seen`, and adds it to that
- * set. */
+/* Returns true if the service has no instance, is not paused, and is not in the set `seen`, and
+ * adds it to that set. */
 static bool mark_missing_service(const struct report *report, json_t *seen,
                                  const struct hm_name *service)
 {
     const struct hm_name key = hm_name_lower(service);
-    if (json_object_get(seen, key.text) ||
+    if (json_object_get(seen, key.text) || is_paused(report, service) ||
         hm_service_survey_cause(&report->survey->services, service) != HM_CAUSE_NO_INSTANCE) {
         return false;
     }
@@ -445,6 +453,9 @@ static void check_unresponsive_services(struct report *report)
         return;
     }
     HM_EACH(all->unresponsive_services, all->unresponsive_service_count, service) {
+        if (is_paused(report, service)) {
+            continue;
+        }
         add_service_down(report, service, HM_CAUSE_UNRESPONSIVE);
         hm_problem_set_detail(&report->list, "the hosts of all its working instances do not "
                                              "respond. They may be paused or overloaded");
@@ -544,13 +555,19 @@ static void check_services(struct report *report)
     check_lost_services(report, missing);
     check_unresponsive_services(report);
     HM_EACH(all->routes, all->route_count, route) {
-        check_route(report, missing, route);
+        if (!is_paused(report, &route->target)) {
+            check_route(report, missing, route);
+        }
     }
     HM_EACH(all->services, all->service_count, service) {
-        check_service(report, service);
+        if (!is_paused(report, &service->name)) {
+            check_service(report, service);
+        }
     }
     HM_EACH(all->site_outages, all->site_outage_count, outage) {
-        report_site(report, outage);
+        if (!is_paused(report, &outage->service)) {
+            report_site(report, outage);
+        }
     }
 }
 
@@ -662,6 +679,7 @@ json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_
     report.list.source = HM_PROBLEM_SOURCE_CATALOG;
     check_services(&report);
     hm_undecided_rules_report(survey->undecided_rules, &report.list);
+    hm_paused_services_report(survey->pauses, &report.list);
     check_splits(&report);
     check_tokens(&report);
     check_modules(&report);

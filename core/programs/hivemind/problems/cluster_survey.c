@@ -1,6 +1,8 @@
 #include "core/programs/hivemind/problems/cluster_survey.h"
 
 #include "core/programs/hivemind/output/service_errors.h"
+#include "core/programs/hivemind/problems/paused_services.h"
+#include "core/service/service_pause.h"
 #include "core/service/traffic_split.h"
 #include "core/state/view/members.h"
 #include "core/wire/departure_requests.h"
@@ -113,6 +115,10 @@ static bool make_query(const struct hm_cluster_survey *survey, struct hm_message
         *query = HM_MSG(role_call, .role = hm_name_of("control"),
                         .number = HM_SITE_REQUEST_LIST_UNDECIDED, .timeout_ms = ROLE_TIMEOUT_MS);
         return reaches_control && !hm_cluster_survey_lacks_quorum(survey);
+    case HM_SURVEY_PAUSES: /* also without a quorum, because a pause excuses outages */
+        *query = HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_PAUSE_REQUEST_LIST,
+                        .timeout_ms = ROLE_TIMEOUT_MS);
+        return reaches_control;
     case HM_SURVEY_SPLITS:
         *query = HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SPLIT_REQUEST_LIST,
                         .timeout_ms = ROLE_TIMEOUT_MS);
@@ -182,6 +188,16 @@ static void record_departures(struct hm_cluster_survey *survey, const struct hm_
     }
 }
 
+/* Release 2.1 does not know the request, and a missing quorum is reported separately. */
+static void record_pauses(struct hm_cluster_survey *survey, const struct hm_answer *answer)
+{
+    bool is_expected = answer->status == HM_WRONG_FEATURE ||
+                       (answer->status != HM_OK && hm_cluster_survey_lacks_quorum(survey));
+    if (!is_expected && check_status(survey, answer->status, answer->reason)) {
+        survey->pauses = hm_paused_services_read(answer->data);
+    }
+}
+
 static const enum hm_message_kind reply_kinds[HM_SURVEY_DONE] = {
     [HM_SURVEY_STATUS] = HM_MSG_status_reply,    [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
     [HM_SURVEY_MEMBERS] = HM_MSG_members_reply,  [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
@@ -189,7 +205,7 @@ static const enum hm_message_kind reply_kinds[HM_SURVEY_DONE] = {
     [HM_SURVEY_BROKEN_ROUTES] = HM_MSG_answer,   [HM_SURVEY_TOKEN_LIFETIMES] = HM_MSG_answer,
     [HM_SURVEY_SPLITS] = HM_MSG_answer,          [HM_SURVEY_TRAFFIC] = HM_MSG_answer,
     [HM_SURVEY_ROLES] = HM_MSG_answer,           [HM_SURVEY_SITES] = HM_MSG_instances_reply,
-    [HM_SURVEY_UNDECIDED_RULES] = HM_MSG_answer,
+    [HM_SURVEY_UNDECIDED_RULES] = HM_MSG_answer, [HM_SURVEY_PAUSES] = HM_MSG_answer,
 };
 
 void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
@@ -248,6 +264,9 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
             survey->undecided_rules = hm_arena_copy(&survey->arena, reply->answer.data);
         }
         break;
+    case HM_SURVEY_PAUSES:
+        record_pauses(survey, &reply->answer);
+        break;
     case HM_SURVEY_SPLITS:
         if (check_status(survey, reply->answer.status, reply->answer.reason)) {
             survey->splits = hm_arena_copy(&survey->arena, reply->answer.data);
@@ -271,5 +290,7 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
 void hm_cluster_survey_fini(struct hm_cluster_survey *survey)
 {
     hm_service_survey_fini(&survey->services);
+    json_decref(survey->pauses);
+    survey->pauses = nullptr;
     hm_arena_fini(&survey->arena);
 }

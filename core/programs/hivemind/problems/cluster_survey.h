@@ -22,6 +22,7 @@ enum hm_survey_step {
     HM_SURVEY_TOKEN_LIFETIMES,
     HM_SURVEY_BROKEN_ROUTES,
     HM_SURVEY_UNDECIDED_RULES,
+    HM_SURVEY_PAUSES,
     HM_SURVEY_SPLITS,
     HM_SURVEY_TRAFFIC,
     HM_SURVEY_ROLES, /* one query for each module that reports problems */
@@ -49,6 +50,7 @@ struct hm_cluster_survey {
     struct hm_tokens_reply tokens;
     struct hm_bytes short_lived_tokens; /* the JSON of HM_SHORT_LIVED_TOKENS_REQUEST */
     struct hm_bytes undecided_rules;    /* the JSON of HM_SITE_REQUEST_LIST_UNDECIDED */
+    json_t *pauses;                     /* see paused_services.h; may be NULL */
     struct hm_bytes splits;             /* the JSON of HM_SPLIT_REQUEST_LIST */
     struct hm_bytes service_errors;     /* the JSON of HM_TRAFFIC_REQUEST_ERRORS */
     struct hm_survey_role {

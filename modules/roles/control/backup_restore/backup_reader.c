@@ -3,6 +3,7 @@
 #include "core/node/control/restore.h"
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/output/column_printer.h"
+#include "core/service/service_pause.h"
 #include "core/service/traffic_split.h"
 
 #include <errno.h>
@@ -125,5 +126,26 @@ void hm_backup_reader_describe_splits(const struct hm_backup_check *check, struc
                       "listed version still runs, its clients get status 502 until you change the "
                       "split, or run `hivemind split NAME --clear`:\n%s",
                       hm_buf_text(&lines));
+    }
+}
+
+void hm_backup_reader_describe_pauses(const struct hm_backup_check *check, struct hm_buf *out)
+{
+    HM_LOCAL(hm_buf, names);
+    const struct hm_records *records = &hm_state_view(check->state)->records;
+    struct hm_range range = hm_records_range(records, HM_SCOPE_PAUSES);
+    for (size_t i = range.first; i < range.end; i++) {
+        const struct hm_bytes key = records->items[i]->key;
+        struct hm_name service;
+        if (hm_name_set(&service, (const char *)key.data, key.size) &&
+            hm_name_is_service(&service)) {
+            hm_buf_printf(&names, "%s%s", names.size ? ", " : "", service.text);
+        }
+    }
+    if (names.size) {
+        hm_buf_printf(out,
+                      "  - The backup pauses these services, whose clients get status 503 until "
+                      "you run `hivemind resume NAME`: %s\n",
+                      hm_buf_text(&names));
     }
 }

@@ -15,3 +15,5 @@ void hm_backup_reader_print(const struct hm_backup_check *check);
 json_t *hm_backup_reader_json(const struct hm_backup_check *check);
 /* Appends a list item with the traffic splits that a restore brings back, if there are any. */
 void hm_backup_reader_describe_splits(const struct hm_backup_check *check, struct hm_buf *out);
+/* Likewise for the paused services. */
+void hm_backup_reader_describe_pauses(const struct hm_backup_check *check, struct hm_buf *out);

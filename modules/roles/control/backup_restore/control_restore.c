@@ -384,6 +384,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
             "after the backup. If a revoked machine received role dns or nginx "
             "after the backup, run `hivemind revoke --secrets`.\n"
             "  - Repeat each `hivemind announce` with --take-over that you ran after the backup.\n"
+            "  - Repeat `hivemind pause` for each service that is still in maintenance.\n"
             "  - Run `hivemind doctor`: nginx keeps the sites and splits that changed after "
             "the backup until you choose a version. A new nginx uses the backup's version, so "
             "first run `hivemind site apply` with each of your files.\n"
@@ -393,6 +394,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
         note_lost_checks(restore, check);
         note_drains(restore, check);
         hm_backup_reader_describe_splits(check, restore->notes);
+        hm_backup_reader_describe_pauses(check, restore->notes);
     } else {
         hm_buf_printf(error, "cannot write to %s: %s. Fix the problem and run the command again",
                       target->directory, hm_status_text(status));
@@ -417,9 +419,10 @@ static void print_plan(const struct restore *restore, const struct hm_backup_che
            (unsigned long long)hm_restore_epoch(&check->file.head, restore->config.known_epoch),
            (unsigned long long)check->file.head.epoch,
            (unsigned long long)hm_state_view(check->state)->index);
-    HM_LOCAL(hm_buf, splits);
-    hm_backup_reader_describe_splits(check, &splits);
-    fputs(hm_buf_text(&splits), stdout);
+    HM_LOCAL(hm_buf, rules);
+    hm_backup_reader_describe_splits(check, &rules);
+    hm_backup_reader_describe_pauses(check, &rules);
+    fputs(hm_buf_text(&rules), stdout);
 }
 
 /* Prints the plan and prompts for confirmation. Returns true if the restore should proceed. */

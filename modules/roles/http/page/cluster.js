@@ -34,6 +34,7 @@ function mapSitesOfServices() {
 
 function joinServices() {
     const severities = new Map(Object.entries(sources.summary.value?.services ?? {}));
+    const paused = new Set(sources.summary.value?.paused);
     const sitesOf = mapSitesOfServices();
     const goneOf = new Map();
     for (const node of listMissingNodes()) new Set(node.services).forEach(service => addTo(goneOf, service.toLowerCase(), node));
@@ -44,9 +45,11 @@ function joinServices() {
         service.gone = goneOf.get(key) ?? [];
         service.sites = sitesOf.get(key) ?? [];
         service.total = service.instances.length + service.gone.length;
-        service.state = severities.has(key) ? worstOf(service.catalogState, stateOf(severities.get(key))) : service.catalogState;
+        service.isPaused = paused.has(key);
+        const reported = severities.has(key) ? stateOf(severities.get(key)) : service.catalogState;
+        service.state = service.isPaused ? reported : worstOf(service.catalogState, reported);
     }
-    const workingShare = service => service.state === "doubt" ? String(Math.floor(100 * service.working / service.total)).padStart(3, "0") : "";
+    const workingShare = service => service.state === "doubt" ? String(Math.floor(100 * service.working / (service.total || 1))).padStart(3, "0") : "";
     cluster.services = sortedByKey(services, service => `${rank(service.state)} ${workingShare(service)} ${service.key}`);
 }
 

@@ -8,6 +8,7 @@ const RECORDS = new Map([
     ["vhosts", ({key, deleted, service}) => `virtual host ${key} ${deleted ? "removed" : `assigned to service ${service}`}`],
     ["control.sites", ({key, deleted, description}) => deleted ? `the declaration of ${key} was deleted` : `${key} ${description || "changed"}`],
     ["control.splits", ({key, deleted, description}) => deleted ? `the split of ${key} has ended` : description && `${key} ${description}`],
+    ["control.pauses", ({key, deleted, description}) => deleted ? `${key} was resumed` : description && `${key} ${description}`],
     ["dns.zone_records", ({key, deleted, description}) => {
         const [, zone, owner] = key.match(/^(\S+) (\S+)(?: file)?$/) || [];
         if (!zone) return null;

@@ -158,6 +158,7 @@ class Mock(http.server.ThreadingHTTPServer):
         first = next(((one["severity"], one["title"]) for one in self.problems if one["severity"] != "info"), ("ok", "Healthy"))
         severity, headline = self.headline or first
         return {"severity": severity, "headline": headline, "problems": self.problems, "missing": self.missing, "silent_voters": self.silent_voters,
+                "paused": [one["subject"] for one in self.problems if one["kind"] == "service_paused"],
                 "quorum": {"voters": 3, "reachable": 3, "tolerated_failures": 1, "leader": "control-2"},
                 "services": {one["subject"].lower(): one["severity"] for one in self.problems if one["kind"].startswith("service_")}}
 

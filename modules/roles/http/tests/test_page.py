@@ -409,6 +409,18 @@ def test_nothing_is_green_while_the_status_is_late(node, browser):
     browser.until(f"{READY} && {HAS_GREEN_ICON}")
 
 
+def company_in_maintenance(node):
+    company_with_sites(node)
+    node.problems.append({"kind": "service_paused", "severity": "warning", "title": "service archive is paused", "detail": "clients get status 503",
+                          "command": "hivemind resume archive", "node": "", "subject": "archive"})
+
+
+@with_page(company_in_maintenance)
+def test_a_paused_service_is_listed_without_instances(node, browser):
+    wait_for_text(browser, "services-list", "paused")
+    assert browser.run("cluster.services.filter(one => one.isPaused).map(one => [one.name, one.state, one.total])") == [["archive", "doubt", 0]]
+
+
 def company_during_an_upgrade(node):
     company_with_sites(node)
     node.sites[0]["guard_warning"] = "edge-1 enforces no guards" + ", and the warning is long" * 10

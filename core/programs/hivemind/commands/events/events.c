@@ -597,7 +597,7 @@ static int run_events(struct hm_invocation *invocation)
 
 const struct hm_command hm_command_events = {
     .name = "events",
-    .help = "list the changes that the cluster has committed",
+    .help = "list the cluster's committed changes",
     .doc = "List the changes that the cluster has committed, in order.\vEach line shows the log "
            "index, time, kind and content of one event. With --format json, each line is a JSON "
            "object. The kinds problem_started and problem_ended are derived from the critical "
