@@ -26,6 +26,7 @@ nginx_http_names = nginx_both_names + [
   'http/headers.c',
   'http/identity_headers.c',
   'http/idle_connections.c',
+  'http/idle_sweep.c',
   'http/location_settings.c',
   'http/login_check.c',
   'http/module.c',

@@ -3,6 +3,7 @@ service_sources = files(
   'availability_text.c',
   'check_failure.c',
   'check_tag.c',
+  'connection_counts.c',
   'dropped_settings.c',
   'rule_tags.c',
   'host_config.c',

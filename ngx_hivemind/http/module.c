@@ -1,5 +1,6 @@
 /* The HTTP module: its directives, and the places where nginx calls it. */
 #include "ngx_hivemind/http/module.h"
+#include "ngx_hivemind/http/idle_sweep.h"
 
 #include "ngx_hivemind/common/attempts.h"
 #include "ngx_hivemind/http/backend_tls.h"
@@ -73,6 +74,12 @@ static ngx_int_t finish_configuration(ngx_conf_t *cf)
     return ngx_http_hivemind_check_upstreams(cf);
 }
 
+static ngx_int_t init_worker(ngx_cycle_t *cycle)
+{
+    ngx_http_hivemind_start_idle_sweep(cycle);
+    return ngx_hivemind_init_worker(cycle);
+}
+
 static ngx_command_t commands[] = {
     {ngx_string("hivemind"), NGX_HTTP_UPS_CONF | NGX_CONF_1MORE, ngx_http_hivemind_set_upstream,
      NGX_HTTP_SRV_CONF_OFFSET, 0, NULL},
@@ -101,16 +108,6 @@ static ngx_http_module_t context = {
 };
 
 ngx_module_t ngx_http_hivemind_module = {
-    NGX_MODULE_V1,
-    &context,
-    commands,
-    NGX_HTTP_MODULE,
-    NULL,
-    NULL,
-    ngx_hivemind_init_worker,
-    NULL,
-    NULL,
-    NULL,
-    NULL,
-    NGX_MODULE_V1_PADDING,
+    NGX_MODULE_V1, &context, commands, NGX_HTTP_MODULE,       NULL, NULL, init_worker, NULL,
+    NULL,          NULL,     NULL,     NGX_MODULE_V1_PADDING,
 };

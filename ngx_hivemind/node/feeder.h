@@ -26,6 +26,7 @@ struct hm_feeder_config {
     int control; /* descriptor from hm_control_listen; the feeder takes ownership; -1: none */
     struct hm_endpoint_counts *counts; /* endpoint statistics for routers; may be NULL */
     const struct hm_route_keys *withheld_services; /* see routing/expired_routes.h */
+    uid_t worker_uid;
     bool hidden;       /* exclude this nginx from DNS answers for sites */
     bool certificates; /* a server uses the cluster's certificates */
     /* The local configuration items that this node publishes (local_config.h). */

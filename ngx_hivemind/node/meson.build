@@ -1,6 +1,7 @@
 # The nginx role, which runs in the node process and fills the routing table.
 nginx_node_lib = static_library('hm_ngx_node',
   'config_comparison.c',
+  'connection_report.c',
   'guard_notices.c',
   'hidden_sites.c',
   'node_feeder.c',

@@ -7,12 +7,14 @@
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/runtime/store_requests.h"
 #include "core/private_api/notice_calls.h"
+#include "core/service/connection_counts.h"
 #include "core/service/service_pause.h"
 #include "core/service/traffic_split.h"
 #include "core/wire/message.h"
 #include "core/wire/setting_review.h"
 #include "ngx_hivemind/https/certificate_orders.h"
 #include "ngx_hivemind/node/config_comparison.h"
+#include "ngx_hivemind/node/connection_report.h"
 #include "ngx_hivemind/node/feeder.h"
 #include "ngx_hivemind/node/guard_notices.h"
 #include "ngx_hivemind/node/hidden_sites.h"
@@ -88,6 +90,7 @@ struct hm_feeder {
     struct own_record kept_record;
     struct hm_route_builder builder;   /* changes of the catalog that are not in the table yet */
     struct hm_feed_position published; /* the table has the records of feed `state` up to here */
+    struct hm_connection_reporter connection_reporter;
     struct hm_address_cache *addresses;
     uint64_t networks;  /* checksum of the networks in `addresses` */
     bool ready;         /* the catalog is complete */
@@ -405,6 +408,14 @@ static void confirm_position(struct hm_module_ctx *ctx, const struct hm_role_req
     hm_module_reply(ctx, request->token, &(struct hm_reply){.status = applies ? HM_OK : HM_BUSY});
 }
 
+static void report_connections(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    publish_routes(only);
+    const struct hm_node *node = hm_address_monitor_node(only->address_monitor);
+    hm_connection_report_reply(&only->connection_reporter, ctx,
+                               only->ready ? hm_node_catalog(node) : nullptr, request);
+}
+
 /* The node authorizes requests by role name, so reject requests addressed to any other name. */
 static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
@@ -429,6 +440,8 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
         confirm_record(ctx, request, HM_SCOPE_PAUSES);
     } else if (request->number == HM_NGINX_REQUEST_POSITION) {
         confirm_position(ctx, request);
+    } else if (request->number == HM_CONNECTION_COUNTS_REQUEST) {
+        report_connections(ctx, request);
     } else if (request->number == HM_NGINX_REQUEST_TRAFFIC) {
         hm_traffic_report_reply(ctx, request, &only->builder, only->ready ? only->counts : NULL,
                                 uv_now(only->loop));
@@ -562,6 +575,7 @@ static const struct hm_request_type requests[] = {
     {HM_NGINX_REQUEST_PAUSE, "confirm pause", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_POSITION, "confirm position", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_TRAFFIC, "report traffic", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
+    {HM_CONNECTION_COUNTS_REQUEST, "count connections", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_HIDDEN_SITES_REQUEST, "list hidden sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_DIFFERENCES, "list differences", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
@@ -685,6 +699,10 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     feeder->public_address = (struct own_record){HM_NGINX_SCOPE_PUBLIC, config->public_address};
     feeder->kept_record.scope = HM_SCOPE_KEPT_RULES;
     feeder->builder.kept = &feeder->rules.kept;
+    feeder->connection_reporter = (struct hm_connection_reporter){
+        .worker_uid = config->worker_uid,
+        .builder = &feeder->builder,
+        .idle_marks = config->counts ? &config->counts->idle_marks : nullptr};
     feeder->https.writer = sink->certificates;
     feeder->https.uses_certificates = config->certificates;
     feeder->publish_timer = hm_timer_open(loop, on_publish_due, feeder);

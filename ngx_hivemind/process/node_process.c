@@ -58,6 +58,7 @@ static struct node {
     bool has_logged_long_wait;
     hm_ms waiting_since; /* start of the wait for the previous process; 0: not waiting */
     hm_ms table_reloaded_at;
+    uid_t worker_uid;
 } node;
 
 static void save_before_exit(void);
@@ -425,6 +426,7 @@ static void start_feeder(struct ngx_hivemind_conf *conf, int lock)
         .control = -1,
         .counts = ngx_hivemind_counts,
         .withheld_services = &ngx_hivemind_withheld_services,
+        .worker_uid = node.worker_uid,
         .hidden = conf->sites == 0,
         .certificates = conf->has_certificates,
         .local_items = {conf->local_items.data, conf->local_items.len},
@@ -531,6 +533,9 @@ void ngx_hivemind_run(struct ngx_hivemind_conf *conf)
         }
     }
     close(ngx_processes[ngx_process_slot].channel[0]);
+    const ngx_core_conf_t *core =
+        (ngx_core_conf_t *)ngx_get_conf(conf->cycle->conf_ctx, ngx_core_module);
+    node.worker_uid = geteuid() == 0 ? core->user : geteuid();
     node.file.path = (const char *)conf->table_path.data;
     node.certificates_file.path = (const char *)conf->certificates_path.data;
     if (uv_loop_init(&node.loop) != 0) {

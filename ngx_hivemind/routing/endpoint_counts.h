@@ -6,6 +6,7 @@
 #include "core/wire/metrics_text.h"
 #include "ngx_hivemind/protocol/request_log.h"
 #include "ngx_hivemind/routing/counter_table.h"
+#include "ngx_hivemind/routing/idle_marks.h"
 #include "ngx_hivemind/routing/notice_slots.h"
 #include "ngx_hivemind/routing/page_times.h"
 #include "ngx_hivemind/routing/shared_state.h"
@@ -36,6 +37,7 @@ struct hm_endpoint_counts {
     struct hm_failure_cache known;
     struct hm_page_times pages;
     struct hm_notice_slots notices;
+    struct hm_idle_marks idle_marks;
 };
 
 /* Returns the key of an endpoint in `endpoints`. `hash` is the hash of the service name. */

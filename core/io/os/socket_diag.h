@@ -5,6 +5,8 @@
 
 #include "core/io/os/port_lookup.h"
 
+#include <sys/types.h>
+
 /* Selects sockets by protocol, state and local port. */
 struct hm_socket_filter {
     bool tcp;                /* TCP instead of UDP */
@@ -22,6 +24,13 @@ bool hm_socket_diag_is_supported(bool tcp);
  * possibly after visiting some sockets. */
 bool hm_socket_diag_list(const struct hm_socket_filter *filter, hm_socket_visitor *visit,
                          void *context);
+/* Receives the remote address and the owner of one socket. */
+typedef void hm_connection_visitor(void *context, const struct hm_addr *peer, uid_t owner);
+/* Visits the connecting and established TCP sockets, or the connected UDP sockets, whose remote
+ * port is in the range. The duration grows with the number of all connections. Returns false on
+ * failure, possibly after visiting some sockets. */
+[[nodiscard]] bool hm_socket_diag_list_connections(bool tcp, uint16_t port_min, uint16_t port_max,
+                                                   hm_connection_visitor *visit, void *context);
 /* Returns true if the kernel would deliver a packet for `addr` to a listener. This hash table
  * lookup does not find sockets that are bound to an interface. `fd` is a NETLINK_SOCK_DIAG socket.
  * Returns false on failure. */

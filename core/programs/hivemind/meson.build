@@ -40,6 +40,7 @@ cli_files_without_main = files(
   'commands/services/block_options.c',
   'commands/services/change_effect.c',
   'commands/services/declared_services.c',
+  'commands/services/drain_wait.c',
   'commands/services/health_wait.c',
   'commands/services/named_drains.c',
   'commands/services/propagation_output.c',

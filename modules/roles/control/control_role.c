@@ -3,6 +3,7 @@
  * settings, traffic figures and notices. */
 #include "core/node/role_messages.h"
 #include "core/private_api/availability_calls.h"
+#include "core/service/connection_counts.h"
 #include "core/service/service_pause.h"
 #include "core/service/traffic_split.h"
 #include "core/wire/departure_requests.h"
@@ -23,6 +24,7 @@
 #include "modules/sites/declared/site_requests.h"
 #include "modules/sites/declared/site_review.h"
 #include "modules/sites/kept_listing.h"
+#include "modules/sites/nginx_fanout.h"
 #include "modules/sites/pauses/pause_requests.h"
 #include "modules/sites/route_listing.h"
 #include "modules/sites/setting_review.h"
@@ -65,6 +67,7 @@ static const struct hm_request_type request_types[] = {
     /* The handler applies HM_ACCESS_COMMAND, and also admits the role http. */
     {HM_TRAFFIC_REQUEST_FIGURES, "traffic", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_TRAFFIC_REQUEST_ERRORS, "list failing services", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_FAILED_PROXIES_REQUEST, "list failed nginx nodes", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DEPARTURES_REQUEST, "list departed machines", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_VERIFIED_MEMBERS_REQUEST, "verify members", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SHORT_LIVED_TOKENS_REQUEST, "list short-lived tokens", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
@@ -76,6 +79,16 @@ static void change_sites(struct hm_module_ctx *ctx, const struct hm_role_request
 {
     struct control_role *role = hm_module_state(ctx);
     hm_site_requests_on_change(&role->sites, ctx, request);
+}
+
+static void list_failed_proxies(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    HM_LOCAL(hm_buf, lines);
+    json_auto_t *names = hm_nginx_list_failed(ctx);
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        hm_buf_printf(&lines, "%s\n", json_string_value(json_array_get(names, i)));
+    }
+    hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&lines)});
 }
 
 static void collect_notices(struct hm_module_ctx *ctx, const struct hm_role_request *request)
@@ -113,6 +126,7 @@ static const struct state_request {
     {HM_BROKEN_ROUTES_REQUEST, hm_broken_routes_on_request},
     {HM_SETTING_REVIEW_REQUEST, hm_setting_review_on_request},
     {HM_NOTICES_COLLECT_REQUEST, collect_notices},
+    {HM_FAILED_PROXIES_REQUEST, list_failed_proxies},
 };
 
 static void handle_with_state(struct hm_module_ctx *ctx, const struct hm_role_request *request)

@@ -183,6 +183,7 @@ static void query_node(struct hm_module_ctx *ctx, void *argument)
     if (ctx && are_in_zones(ctx, request) && is_within_limits(ctx, request)) {
         struct http *http = hm_module_state(ctx);
         struct hm_outgoing_request parameters = {.role = request->role.text,
+                                                 .node = request->node,
                                                  .number = request->number,
                                                  .body = hm_buf_view(&request->body),
                                                  .timeout_ms = request->timeout_ms};

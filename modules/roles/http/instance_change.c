@@ -2,11 +2,14 @@
 
 #include "core/private_api/host_services.h"
 #include "core/programs/hivemind/output/change_effect.h"
+#include "core/programs/hivemind/output/connection_wait.h"
 #include "core/programs/hivemind/output/show.h"
 #include "core/service/availability.h"
 
+#include <hivemind/system.h>
+
 /* What the call waits for. */
-enum stage { COMPARISON, QUERY, REPORT, PAUSE };
+enum stage { COMPARISON, QUERY, REPORT, PAUSE, CONNECTIONS };
 
 struct change {
     struct hm_message request;
@@ -19,6 +22,8 @@ struct change {
     bool has_different_instance;
     bool needs_forecast;
     struct hm_change_effect effect;
+    uint32_t connection_wait_ms; /* 0: the request does not wait for connections */
+    struct hm_connection_wait connection_wait;
     unsigned status;
     json_t *response; /* NULL until the host has reported */
 };
@@ -28,6 +33,7 @@ static void free_change(void *own)
     struct change *change = own;
     hm_buf_fini(&change->sites);
     hm_change_effect_fini(&change->effect);
+    hm_connection_wait_fini(&change->connection_wait);
     json_decref(change->response);
 }
 
@@ -69,6 +75,19 @@ static bool is_harmless(const struct change *change)
 
 /* ---- the stages ---- */
 
+static void add_connections(struct change *change)
+{
+    const struct hm_connection_wait *wait = &change->connection_wait;
+    json_object_set_new(change->response, "connections",
+                        hm_connection_wait_to_json(wait, &change->effect.before));
+    if (!hm_connection_wait_has_succeeded(wait) && change->status < 400) {
+        HM_LOCAL(hm_buf, error);
+        hm_connection_wait_describe_failure(wait, &error);
+        change->status = hm_http_status_of(HM_TIMEOUT);
+        json_object_set_new(change->response, "error", hm_json_text(hm_buf_view(&error)));
+    }
+}
+
 static void advance_change(struct hm_http_call *call)
 {
     struct change *change = call->own;
@@ -91,12 +110,21 @@ static void advance_change(struct hm_http_call *call)
         hm_buf_set(&call->sites, hm_buf_view(&change->sites));
         call->registration = change->registration;
         hm_http_query(call, &change->request, (uint32_t)hm_conf_duration(call->values, "wait"));
+    } else if (change->connection_wait.pause_ms && change->stage != PAUSE) {
+        change->stage = PAUSE;
+        hm_http_pause(call, change->connection_wait.pause_ms);
+    } else if (hm_connection_wait_next_query(&change->connection_wait, &query)) {
+        change->stage = CONNECTIONS;
+        hm_http_query(call, &query, 0);
     } else {
         json_object_set(change->response, "losses", effect->losses ? effect->losses : json_null());
         if (effect->split_outage.size && change->status < 400) {
             change->status = 409;
             json_object_set_new(change->response, "error",
                                 hm_json_text(hm_buf_view(&effect->split_outage)));
+        }
+        if (change->connection_wait.deadline) {
+            add_connections(change);
         }
         hm_http_respond(call, change->status, json_incref(change->response));
     }
@@ -133,6 +161,11 @@ static void accept_report(struct hm_http_call *call, const struct hm_message *re
     if (hm_change_is_applied(reply)) {
         hm_change_effect_start_after(&change->effect, &change->request, report);
     }
+    if (hm_change_is_applied(reply) && change->connection_wait_ms) {
+        const hm_ms now = hm_now_ms();
+        hm_connection_wait_start(&change->connection_wait, &change->request.change_instance, now,
+                                 now + change->connection_wait_ms);
+    }
     if (report->index) {
         change->stage = PAUSE;
         hm_http_await_local_apply(call, report->index);
@@ -151,6 +184,10 @@ void hm_http_change_start(struct hm_http_call *call, const struct hm_message *re
     bool is_undrain =
         request->kind == HM_MSG_change_instance && request->change_instance.what == HM_UNDRAIN;
     change->needs_forecast = !is_undrain && !hm_conf_flag(call->values, "force");
+    if (request->kind == HM_MSG_change_instance && request->change_instance.what == HM_DRAIN &&
+        hm_conf_get(call->values, "wait_connections")) {
+        change->connection_wait_ms = (uint32_t)hm_conf_duration(call->values, "wait_connections");
+    }
     call->sites = (struct hm_buf){0};
     call->registration = NULL;
     call->own = change;
@@ -176,6 +213,9 @@ void hm_http_change_continue(struct hm_http_call *call, const struct hm_message 
         break;
     case QUERY:
         hm_change_effect_accept(&change->effect, reply);
+        break;
+    case CONNECTIONS:
+        hm_connection_wait_accept(&change->connection_wait, reply, hm_now_ms());
         break;
     case REPORT:
         accept_report(call, reply);

@@ -19,7 +19,7 @@ static struct hm_message build_request(const struct hm_http_call *call)
     for (size_t i = 0; i < parameters->count; i++) {
         const char *name = parameters->keys[i].name;
         const struct hm_conf_node *value = hm_conf_get(call->values, name);
-        bool is_field = strcmp(name, "force") != 0; /* instance_change.c reads that parameter */
+        bool is_field = hm_request_builder_is_field(name);
         bool taken = !value || !is_field || hm_request_builder_set(&request, name, value);
         HM_ASSERT(taken);
     }

@@ -42,7 +42,9 @@ static void query_node(struct hm_http_api *api, const struct hm_http_node_reques
 {
     struct hm_http_node_request *request = hm_alloc(1, sizeof *request);
     *request = *requested;
-    request->timeout_ms = HM_HTTP_WAIT_MS + wait_ms + EXTRA_WAIT_MS;
+    if (request->timeout_ms == 0) {
+        request->timeout_ms = HM_HTTP_WAIT_MS + wait_ms + EXTRA_WAIT_MS;
+    }
     post_to_node(api, api->node->handle_request, request);
 }
 
@@ -99,11 +101,25 @@ static struct hm_http_node_request build_request(struct hm_http_call *call)
     return request;
 }
 
+static void query_role(struct hm_http_call *call, const struct hm_role_call *to, uint32_t wait_ms)
+{
+    struct hm_http_node_request request = build_request(call);
+    request.role = to->role;
+    request.node = to->node;
+    request.number = to->number;
+    request.timeout_ms = hm_id_is_none(&to->node) ? 0 : to->timeout_ms;
+    if (request.reserved_eighths == 2) {
+        request.reserved_eighths++; /* a role may wait for a version, or run a long query */
+    }
+    hm_buf_append(&request.body, to->body.data, to->body.size);
+    call->wants_data = true;
+    query_node(call->api, &request, wait_ms);
+}
+
 void hm_http_query(struct hm_http_call *call, const struct hm_message *message, uint32_t wait_ms)
 {
     if (message->kind == HM_MSG_role_call) {
-        const struct hm_role_call *to = &message->role_call;
-        hm_http_query_role(call, to->role.text, to->number, to->body, wait_ms);
+        query_role(call, &message->role_call, wait_ms);
         return;
     }
     struct hm_http_node_request request = build_request(call);
@@ -125,15 +141,8 @@ void hm_http_query_detached(struct hm_http_api *api, const char *role, uint32_t 
 void hm_http_query_role(struct hm_http_call *call, const char *role, uint32_t number,
                         struct hm_bytes body, uint32_t wait_ms)
 {
-    struct hm_http_node_request request = build_request(call);
-    request.role = hm_name_of(role);
-    request.number = number;
-    if (request.reserved_eighths == 2) {
-        request.reserved_eighths++; /* a role may wait for a version, or run a long query */
-    }
-    hm_buf_append(&request.body, body.data, body.size);
-    call->wants_data = true;
-    query_node(call->api, &request, wait_ms);
+    const struct hm_role_call to = {.role = hm_name_of(role), .number = number, .body = body};
+    query_role(call, &to, wait_ms);
 }
 
 void hm_http_run(struct hm_http_call *call,

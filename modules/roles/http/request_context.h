@@ -31,6 +31,7 @@ struct hm_http_node_request {
     enum hm_status (*run)(struct hm_module_ctx *ctx, struct hm_http_call *call,
                           struct hm_buf *reply_text, uint64_t *write);
     struct hm_name role; /* empty: the node */
+    struct hm_id node;   /* none: any node with the role */
     uint32_t number;
     uint32_t timeout_ms;
     struct hm_buf body;
@@ -115,7 +116,8 @@ struct hm_http_call {
 
 /* Sends `message` to the node, and calls the handler again with the reply. A reply without data
  * arrives as an `answer` message with a status and a reason; see hm_http_refused. `wait_ms` is
- * how long the node may wait for other nodes. A role_call is sent as by hm_http_query_role. */
+ * how long the node may wait for other nodes. A role_call is sent as by hm_http_query_role, or to
+ * its `node` within its `timeout_ms` if it names a node. */
 void hm_http_query(struct hm_http_call *call, const struct hm_message *message, uint32_t wait_ms);
 /* Sends a message to a role. The reply is a message `answer`, with the role's answer in `data`. */
 void hm_http_query_role(struct hm_http_call *call, const char *role, uint32_t number,

@@ -3,6 +3,7 @@
 #include "core/base/release.h"
 #include "core/conf/printer.h"
 #include "core/programs/hivemind/output/column_printer.h"
+#include "core/programs/hivemind/output/connection_wait.h"
 #include "core/programs/hivemind/output/show.h"
 #include "modules/roles/http/api.h"
 #include "modules/roles/http/route_table.h"
@@ -121,7 +122,7 @@ static json_t *schema_of_example(const json_t *example, const char *varying, con
 }
 
 /* The response to a change is the node's report with the further key `losses`. */
-static json_t *change_schema(void)
+static json_t *change_schema(const struct hm_http_route *route)
 {
     json_auto_t *example = json_pack("{s:[{s:s, s:s, s:s, s:s}]}", "losses", "service", "", "site",
                                      "", "path", "", "cause", "");
@@ -130,13 +131,18 @@ static json_t *change_schema(void)
     json_object_update(json_object_get(schema, "properties"),
                        json_object_get(losses, "properties"));
     json_array_extend(json_object_get(schema, "required"), json_object_get(losses, "required"));
+    if (hm_conf_row(&route->parameters, "wait_connections")) {
+        json_auto_t *connections = json_loads(HM_CONNECTION_WAIT_EXAMPLE, 0, nullptr);
+        json_object_set_new(json_object_get(schema, "properties"), "connections",
+                            schema_of_example(connections, nullptr, "open"));
+    }
     return schema;
 }
 
 static json_t *answer_schema(const struct hm_http_route *route, const json_t *example)
 {
     if (route->reply == HM_MSG_change_report) {
-        return change_schema();
+        return change_schema(route);
     }
     bool has_message_schema = route->reply != HM_MSG_NONE && route->reply != HM_MSG_answer;
     return has_message_schema ? hm_show_schema(route->reply)

@@ -2,6 +2,7 @@
  * API. */
 #include "core/programs/hivemind/commands/services/block_options.h"
 #include "core/programs/hivemind/commands/services/declared_services.h"
+#include "core/programs/hivemind/commands/services/drain_wait.h"
 #include "core/programs/hivemind/commands/services/health_wait.h"
 #include "core/programs/hivemind/commands/services/propagation_output.h"
 #include "core/programs/hivemind/output/request_builder.h"
@@ -55,6 +56,9 @@ void hm_operation_read_parameters(struct hm_invocation *invocation, struct argp_
     const char *const *word = invocation->words;
     struct hm_message *request = invocation->own;
     *request = operation->question;
+    if (invocation->command == &hm_command_drain) {
+        hm_drain_wait_check_option(invocation, state);
+    }
     for (const struct hm_conf_key *key = operation->parameters; key->name; key++) {
         bool is_option = option->name && strcmp(option->name, key->name) == 0;
         const char *text = is_option ? hm_invocation_option(invocation, (option++)->key) : *word++;
@@ -109,6 +113,9 @@ static int run_drain(struct hm_invocation *invocation)
     hm_change_effect_begin(&effect, &invocation->client, &requested->service);
     if (hm_change_is_refused(invocation, &effect, request, false)) {
         return EXIT_FAILED;
+    }
+    if (hm_invocation_option(invocation, HM_KEY_DRAIN_WAIT)) {
+        return hm_drain_and_wait(invocation, request, &effect, describe_selection(requested));
     }
     return hm_change_request(invocation, request, &effect, describe_selection(requested),
                              " drained,");

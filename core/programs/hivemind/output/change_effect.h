@@ -34,6 +34,7 @@ struct hm_change_effect {
     struct hm_instances_reply before; /* this host's instances */
     struct hm_arena arena;
     bool mixes_protocols; /* the result of hm_setting_warnings_print */
+    json_t *connections;  /* borrowed; the result of `drain --wait`. NULL: no wait */
     enum hm_effect_step step;
     uint32_t pause_ms; /* the time to wait before the next query */
     struct hm_measurement *measurement;

@@ -108,6 +108,9 @@ void hm_change_print_json(const struct hm_message *reply, const struct hm_change
     if (effect->mixes_protocols) {
         json_object_set_new(report, "mixed_protocols", json_true());
     }
+    if (effect->connections) {
+        json_object_set(report, "connections", effect->connections);
+    }
     hm_json_print(report);
 }
 

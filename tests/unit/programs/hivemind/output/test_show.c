@@ -260,9 +260,9 @@ TEST(parameters_have_fields)
 #define HM_OPERATION(operation, request_message, reply_kind, ...) \
     question = request_message;                                   \
     __VA_ARGS__
-#define HM_ARGUMENT(name, ...)                                                              \
-    if (strcmp(#name, "force") != 0 && !hm_request_builder_set(&question, #name, &value)) { \
-        fail_msg("no field of the message takes %s", #name);                                \
+#define HM_ARGUMENT(name, ...)                                                                     \
+    if (hm_request_builder_is_field(#name) && !hm_request_builder_set(&question, #name, &value)) { \
+        fail_msg("no field of the message takes %s", #name);                                       \
     }
 #define HM_OPTION HM_ARGUMENT
 #define HM_QUERY  HM_ARGUMENT
