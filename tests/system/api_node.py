@@ -36,11 +36,11 @@ def start_with_tokens(cluster, http_text="", **more):
 class Observer:
     """A control node with role http, which has none of the faults itself."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, voters=3):
         self.cluster = cluster
         port, self.api = free_ports(2)
         self.node = cluster.add("c1", port, "control, http",
-                                f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{self.api}'}}\n").start()
+                                f"control: {{bootstrap: true, voters: {voters}}}\nhttp: {{listen: '127.0.0.1:{self.api}'}}\n").start()
         until("the control node is healthy", self.node.is_healthy)
 
     def add(self, name, roles, text=""):

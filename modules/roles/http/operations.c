@@ -5,8 +5,10 @@
 #include "core/conf/tree.h"
 #include "core/programs/hivemind/output/request_builder.h"
 #include "core/programs/hivemind/output/show.h"
+#include "core/programs/hivemind/problems/voter_state.h"
 #include "modules/roles/http/instance_change.h"
 #include "modules/roles/http/listing.h"
+#include "modules/roles/http/survey_request.h"
 
 #include <string.h>
 
@@ -52,6 +54,22 @@ static void change_instances(struct hm_http_call *call, const struct hm_message 
     }
     const struct hm_message request = build_request(call);
     hm_http_change_start(call, &request);
+}
+
+static void get_members(struct hm_http_call *call, const struct hm_message *reply)
+{
+    if (!reply) {
+        hm_http_respond_answer(call, nullptr);
+        return;
+    }
+    if (!call->own && hm_http_refused(call, reply, HM_MSG_members_reply)) {
+        return;
+    }
+    struct hm_cluster_survey *survey = hm_http_survey_voters(call, reply);
+    if (survey) {
+        const struct hm_message members = hm_voter_state_list_members(survey);
+        hm_http_respond_answer(call, &members);
+    }
 }
 
 /* ---- services ---- */

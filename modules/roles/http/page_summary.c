@@ -39,21 +39,6 @@ static json_t *describe_quorum(const struct hm_cluster_survey *survey)
                      has_quorum && leader ? leader->name.text : nullptr);
 }
 
-/* Lists the control nodes that GET /members calls alive, although they are not known to respond. */
-static json_t *list_silent_voters(const struct hm_cluster_survey *survey)
-{
-    json_t *list = json_array();
-    HM_EACH(survey->members.members, survey->members.members_count, view) {
-        const enum hm_voter_state state = hm_voter_state_of_member(survey, view);
-        if (state != HM_VOTER_REACHABLE) {
-            json_array_append_new(
-                list, json_pack("{s:o, s:s}", "name", hm_json_name(&view->member.name), "state",
-                                state == HM_VOTER_UNREACHABLE ? "unreachable" : "unconfirmed"));
-        }
-    }
-    return list;
-}
-
 /* ---- services and machines ---- */
 
 /* `services` maps lowercase names to the names of severities. */
@@ -183,11 +168,11 @@ static void respond_summary(struct hm_http_call *call)
     json_t *missing = list_missing_nodes(survey, now_ms, services);
     json_t *paused = list_paused_services(survey->pauses, services);
     hm_http_respond(call, 200,
-                    json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "severity",
+                    json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o}", "severity",
                               hm_severity_name(severity), "headline",
                               hm_json_text(hm_buf_view(&headline)), "problems", problems, "quorum",
                               describe_quorum(survey), "services", services, "missing", missing,
-                              "silent_voters", list_silent_voters(survey), "paused", paused));
+                              "paused", paused));
 }
 
 static void read_sites(struct hm_http_call *call)
@@ -244,7 +229,7 @@ const struct hm_http_route hm_http_get_page_summary = {
     .answer =
         "{\"severity\": \"ok\", \"headline\": \"Healthy: 1 service\", \"problems\": [], "
         "\"quorum\": {\"voters\": 1, \"reachable\": 1, \"tolerated_failures\": 0, \"leader\": "
-        "\"a\"}, \"services\": {}, \"missing\": [], \"silent_voters\": [], \"paused\": []}",
+        "\"a\"}, \"services\": {}, \"missing\": [], \"paused\": []}",
     .varying = "services",
     .nullable = "quorum tolerated_failures leader",
 };

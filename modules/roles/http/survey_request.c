@@ -39,12 +39,28 @@ static void add_to_own_survey(struct hm_http_call *call, const struct hm_instanc
     hm_service_survey_add_page(&survey->services, page);
 }
 
+static void create_own_survey(struct hm_http_call *call)
+{
+    call->own = hm_arena_alloc(&call->arena, 1, sizeof(struct hm_cluster_survey));
+    call->free_user_data = free_survey;
+}
+
 struct hm_cluster_survey *hm_http_survey_run(struct hm_http_call *call,
                                              const struct hm_message *reply)
 {
     if (!reply) {
-        call->own = hm_arena_alloc(&call->arena, 1, sizeof(struct hm_cluster_survey));
-        call->free_user_data = free_survey;
+        create_own_survey(call);
     }
     return hm_http_survey_continue(call, reply, call->own, add_to_own_survey) ? call->own : nullptr;
+}
+
+struct hm_cluster_survey *hm_http_survey_voters(struct hm_http_call *call,
+                                                const struct hm_message *reply)
+{
+    if (call->own) {
+        return hm_http_survey_run(call, reply);
+    }
+    create_own_survey(call);
+    hm_cluster_survey_limit_to_voters(call->own, reply);
+    return hm_http_survey_continue(call, nullptr, call->own, nullptr) ? call->own : nullptr;
 }

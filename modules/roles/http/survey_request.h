@@ -15,3 +15,6 @@
  * or null. */
 [[nodiscard]] struct hm_cluster_survey *hm_http_survey_run(struct hm_http_call *call,
                                                            const struct hm_message *reply);
+/* Likewise for hm_cluster_survey_limit_to_voters. The first `reply` is the list of members. */
+[[nodiscard]] struct hm_cluster_survey *hm_http_survey_voters(struct hm_http_call *call,
+                                                              const struct hm_message *reply);

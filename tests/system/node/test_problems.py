@@ -4,6 +4,7 @@ import itertools
 import json
 import re
 import socket
+import urllib.request
 
 from api_node import Observer
 from cluster import Cluster, free_ports, hivemind, until, write_token
@@ -25,6 +26,24 @@ def test_failed_hosts_are_reported_as_problems():
         observer.expect(("node_failed", "h2"))
         assert observer.node.cli("emit", "hivemind.forget", "h2").returncode == 0
         observer.expect()
+
+
+def test_no_list_of_members_calls_a_voter_alive_without_a_quorum():
+    """Without a leader, no node tracks the second survivor, which may fail unnoticed."""
+    with Cluster() as cluster:
+        observer = Observer(cluster, voters=5)
+        voters = [observer.add(f"c{number}", "control", "control: {voters: 5}\n") for number in range(2, 6)]
+        until("five nodes vote", lambda: observer.node.poll("members").stdout.count("voter") == 5)
+
+        def list_alive():
+            lists = observer.node.json("members"), json.load(urllib.request.urlopen(f"http://127.0.0.1:{observer.api}/members"))
+            return [{one["name"] for one in listed["members"] if "alive" in one["state"].split(",")} for listed in lists]
+
+        until("all voters are alive", lambda: list_alive() == [{"c1", "c2", "c3", "c4", "c5"}] * 2)
+        for voter in voters[:3]:
+            voter.kill()
+        until("only the responding voter is alive", lambda: list_alive() == [{"c1"}] * 2)
+        assert re.search(r"^c5 .*voter,unconfirmed", observer.node.cli("members").stdout, re.M)
 
 
 def test_withdrawn_service_is_not_down():

@@ -6,9 +6,14 @@
 #include "core/programs/hivemind/commands/services/health_wait.h"
 #include "core/programs/hivemind/commands/services/propagation_output.h"
 #include "core/programs/hivemind/output/request_builder.h"
+#include "core/programs/hivemind/problems/problem_query.h"
+#include "core/programs/hivemind/problems/voter_state.h"
 
 #include <stdio.h>
 #include <string.h>
+
+/* Limits how long an unreachable control plane delays the list of members. */
+static constexpr uint32_t VOTER_QUERY_MS = 2000;
 
 /* ---- building the request ---- */
 
@@ -90,6 +95,11 @@ static int run_members(struct hm_invocation *invocation)
     if (code != EXIT_OK) {
         return code;
     }
+    HM_LOCAL(hm_cluster_survey, survey);
+    hm_cluster_survey_limit_to_voters(&survey, &reply);
+    hm_cluster_survey_run(&survey, &invocation->client.control,
+                          hm_min(invocation->client.timeout_ms, VOTER_QUERY_MS));
+    reply = hm_voter_state_list_members(&survey);
     hm_print_reply(invocation, &reply);
     if (reply.members_reply.reason.size && !invocation->options.json) {
         fflush(stdout); /* the warning follows the table */

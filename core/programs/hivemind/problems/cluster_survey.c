@@ -61,7 +61,10 @@ static bool make_role_query(const struct hm_cluster_survey *survey, struct hm_me
 
 static void advance_step(struct hm_cluster_survey *survey)
 {
-    if (survey->step == HM_SURVEY_ROLES && survey->module_index + 1 < survey->modules->count) {
+    if (survey->is_for_voters && survey->step == HM_SURVEY_CONTROL) {
+        survey->step = HM_SURVEY_DONE;
+    } else if (survey->step == HM_SURVEY_ROLES &&
+               survey->module_index + 1 < survey->modules->count) {
         survey->module_index++;
     } else {
         survey->step++;
@@ -172,6 +175,17 @@ static struct hm_message copy_reply(struct hm_cluster_survey *survey,
     enum hm_status status = hm_message_decode_first(stored, &survey->arena, &copy);
     return check_status(survey, (uint16_t)status, (struct hm_bytes){0}) ? copy
                                                                         : (struct hm_message){0};
+}
+
+void hm_cluster_survey_limit_to_voters(struct hm_cluster_survey *survey,
+                                       const struct hm_message *reply)
+{
+    survey->is_for_voters = true;
+    survey->members = copy_reply(survey, reply).members_reply;
+    if (!HM_FIND(survey->members.members, survey->members.members_count, view,
+                 hm_member_has_role(&view->member, "control") && hm_member_view_is_alive(view))) {
+        survey->step = HM_SURVEY_DONE;
+    }
 }
 
 static void record_departures(struct hm_cluster_survey *survey, const struct hm_answer *answer)

@@ -36,6 +36,7 @@ struct hm_cluster_survey {
     /* Set by the caller: skips the costly queries that reveal only warnings, and tracks the
      * problems (problem_tracking.h). */
     bool is_for_alerts;
+    bool is_for_voters;                     /* see hm_cluster_survey_limit_to_voters */
     const struct hm_control_sides *modules; /* the installed modules; must outlive the survey */
     enum hm_survey_step step;
     size_t module_index; /* index of the module that HM_SURVEY_ROLES queries next */
@@ -61,6 +62,10 @@ struct hm_cluster_survey {
     struct hm_arena arena;
 };
 
+/* Makes a new survey collect only what voter_state.h needs for the members in `reply`, a successful
+ * members_reply, which is copied. Such a survey needs no `modules`. */
+void hm_cluster_survey_limit_to_voters(struct hm_cluster_survey *survey,
+                                       const struct hm_message *reply);
 /* Stores the next query in `query`. Returns false when the survey is complete. */
 bool hm_cluster_survey_next_query(struct hm_cluster_survey *survey, struct hm_message *query);
 /* Copies the reply to the last query. An error, a reply of another kind, or HM_MSG_NONE for a

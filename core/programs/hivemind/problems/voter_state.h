@@ -17,3 +17,6 @@ enum hm_voter_state : uint8_t {
  * returns HM_VOTER_REACHABLE, because the listed state needs no correction. */
 [[nodiscard]] enum hm_voter_state hm_voter_state_of_member(const struct hm_cluster_survey *survey,
                                                            const struct hm_member_view *view);
+/* Returns the survey's members as a members_reply for display, which points into the survey. The
+ * keyword `unconfirmed` or `unreachable` replaces a false `alive`. Call only once. */
+[[nodiscard]] struct hm_message hm_voter_state_list_members(struct hm_cluster_survey *survey);

@@ -63,12 +63,11 @@ let joinedMembers = {};
 function joinMembers() {
     const list = sources.members.value;
     const degraded = new Set(cluster.services.flatMap(service => service.unwell.filter(one => one.state === "bad").map(one => one.host)));
-    const silent = new Map(sources.summary.value?.silent_voters.map(voter => [voter.name, voter.state]));
-    const signature = JSON.stringify([[...degraded].sort(), [...silent], listMissingNodes()]);
+    const signature = JSON.stringify([[...degraded].sort(), listMissingNodes()]);
     if (joinedMembers.list === list && joinedMembers.signature === signature) return;
     joinedMembers = {list, signature};
     const present = list.map(member => {
-        const words = member.state.split(",").map(word => word === "alive" ? silent.get(member.name) ?? word : word);
+        const words = member.state.split(",");
         const state = MEMBER_STATES.find(([word]) => words.includes(word))?.[1] ?? "doubt";
         return {...member, addr: member.addr || "", words, mark: state === "ok" && degraded.has(member.name) ? "doubt" : state};
     });

@@ -40,7 +40,6 @@ class Mock(http.server.ThreadingHTTPServer):
                        "configured_by": [{"node": "dns-1", "failed": False}, {"node": "dns-2", "failed": False}]}]
         self.verdict = ("OK", "healthy")
         self.versions = [None]  # see list_services
-        self.silent_voters = []  # as in GET /ui/summary
         self.sites = []  # the rows of GET /ui/sites
         self.headline = None  # (severity, text); by default, the first problem
         self.missing = []
@@ -157,7 +156,7 @@ class Mock(http.server.ThreadingHTTPServer):
         """GET /ui/summary. test_headline.c tests the headlines of a real node."""
         first = next(((one["severity"], one["title"]) for one in self.problems if one["severity"] != "info"), ("ok", "Healthy"))
         severity, headline = self.headline or first
-        return {"severity": severity, "headline": headline, "problems": self.problems, "missing": self.missing, "silent_voters": self.silent_voters,
+        return {"severity": severity, "headline": headline, "problems": self.problems, "missing": self.missing,
                 "paused": [one["subject"] for one in self.problems if one["kind"] == "service_paused"],
                 "quorum": {"voters": 3, "reachable": 3, "tolerated_failures": 1, "leader": "control-2"},
                 "services": {one["subject"].lower(): one["severity"] for one in self.problems if one["kind"].startswith("service_")}}

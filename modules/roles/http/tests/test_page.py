@@ -424,7 +424,7 @@ def test_a_paused_service_is_listed_without_instances(node, browser):
 def company_during_an_upgrade(node):
     company_with_sites(node)
     node.sites[0]["guard_warning"] = "edge-1 enforces no guards" + ", and the warning is long" * 10
-    node.silent_voters = [{"name": "control-3", "state": "unconfirmed"}]
+    next(member for member in node.members if member["name"] == "control-3")["state"] = "voter,unconfirmed"
     node.problems.append({"kind": "older_release", "severity": "info", "title": "some members run an older release", "detail": "edge-1",
                           "command": "", "node": "", "subject": ""})
 
