@@ -5,6 +5,7 @@ service_sources = files(
   'check_tag.c',
   'connection_counts.c',
   'dropped_settings.c',
+  'expiry_tag.c',
   'rule_tags.c',
   'host_config.c',
   'instance_key.c',

@@ -1,5 +1,6 @@
 #include "core/node/catalog/packed_services.h"
 
+#include "core/service/expiry_tag.h"
 #include "core/service/ttl_tag.h"
 
 #include <string.h>
@@ -49,10 +50,10 @@ static void pack_config(struct packer *packer, const struct hm_host_config *from
     }
 }
 
-/* Returns true if the config had such a tag. */
+/* Removes the tags of ttl_tag.h and expiry_tag.h. Returns true if the config had such a tag. */
 static bool remove_ttl_tags(struct hm_host_config *config)
 {
-    bool is_changed = false;
+    bool is_changed = hm_expiry_tag_remove(config) > 0;
     HM_EACH(config->services, config->services_count, service) {
         if (hm_ttl_tag_remove(service)) {
             is_changed = true;

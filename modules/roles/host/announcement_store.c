@@ -104,6 +104,7 @@ bool hm_host_expire(struct hm_host *host, hm_ms now)
         if (own->expires <= now || hm_check_is_gone(own->check, now)) {
             hm_module_log(host->ctx, HM_LOG_WARN, "announcement expired", "service=%s port=%u",
                           own->service.name.text, own->service.port);
+            host->expiry_count++;
             has_persistent = has_persistent || own->expires == HM_NEVER;
             hm_host_services_take(services, own);
             hm_host_service_free(own);

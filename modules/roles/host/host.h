@@ -36,7 +36,8 @@ struct hm_host {
      * known whether this node is still the same member. Set only at the start: a change report
      * relies on `version` being 0 while this flag is set. */
     bool undecided;
-    bool publishes_refusals; /* the feature level permits hm_service_refuses */
+    bool publishes_refusals; /* the feature level permits hm_service_refuses and HM_EXPIRY_TAG */
+    uint64_t expiry_count;   /* see core/service/expiry_tag.h */
     uint64_t version;        /* version of the host config that was published last; 0: none yet */
 };
 

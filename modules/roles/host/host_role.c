@@ -2,6 +2,7 @@
 #include "core/private_api/host_calls.h"
 #include "core/private_api/host_services.h"
 #include "core/private_api/notice_calls.h"
+#include "core/service/expiry_tag.h"
 #include "core/service/lost_check.h"
 #include "core/service/name_list.h"
 #include "core/service/relay_tag.h"
@@ -142,14 +143,16 @@ static uint32_t describe_services(const struct hm_host *host, struct hm_arena *a
 }
 
 /* Does nothing if the host has no room for another tag. */
-static void add_shutdown_tag(struct hm_host_config *config, struct hm_arena *arena)
+static void add_host_tag(struct hm_host_config *config, struct hm_name tag, struct hm_arena *arena)
 {
     if (config->tags_count == HM_TAGS_MAX) {
         return;
     }
     struct hm_label *tags = hm_arena_alloc(arena, config->tags_count + 1, sizeof *tags);
-    memcpy(tags, config->tags, config->tags_count * sizeof *tags);
-    tags[config->tags_count++].name = hm_name_of(HM_SHUTDOWN_TAG);
+    for (uint32_t i = 0; i < config->tags_count; i++) {
+        tags[i] = config->tags[i];
+    }
+    tags[config->tags_count++].name = tag;
     config->tags = tags;
 }
 
@@ -169,7 +172,10 @@ uint64_t hm_host_publish(struct hm_host *host)
                .addresses_count = host->settings.addresses_count, .tags = host->settings.tags,
                .tags_count = host->settings.tags_count, .services = list, .services_count = count);
     if (host->drain_all && hm_host_is_machine_shutting_down()) {
-        add_shutdown_tag(&config.host_config, &arena);
+        add_host_tag(&config.host_config, hm_name_of(HM_SHUTDOWN_TAG), &arena);
+    }
+    if (host->expiry_count && host->publishes_refusals) {
+        add_host_tag(&config.host_config, hm_expiry_tag_make(host->expiry_count), &arena);
     }
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, &config);

@@ -5,7 +5,9 @@
 #include "core/programs/hivemind/output/show.h"
 #include "core/service/availability_text.h"
 #include "core/service/check_failure.h"
+#include "core/service/expiry_tag.h"
 #include "core/service/tags.h"
+#include "core/service/ttl_tag.h"
 
 #include <string.h>
 
@@ -177,29 +179,49 @@ static const struct hm_service *pair_instance(const struct hm_host_config *befor
     return nullptr;
 }
 
+/* Removes the tags, and returns the number of instances that have expired between the two
+ * configurations. A restart of the node resets the count. */
+static uint64_t take_expiries(struct hm_host_config *before, struct hm_host_config *after)
+{
+    const uint64_t old_count = hm_expiry_tag_remove(before);
+    const uint64_t new_count = hm_expiry_tag_remove(after);
+    return new_count >= old_count ? new_count - old_count : new_count;
+}
+
+/* If one event has both expiries and withdrawals, only an instance with a TTL counts as expired. */
+static const char *name_removal(struct hm_service service, uint64_t expired_count,
+                                size_t removed_count)
+{
+    const bool has_expired =
+        expired_count >= removed_count || (expired_count > 0 && hm_ttl_tag_remove(&service) > 0);
+    return has_expired ? "expired" : "withdrawn";
+}
+
 json_t *hm_host_changes_list(const char *host, const struct hm_host_config *before,
                              const struct hm_host_config *after, const char *departure)
 {
-    static const struct hm_host_config empty;
-    const struct hm_host_config *old = before ? before : &empty;
-    const struct hm_host_config *now = after ? after : &empty;
+    struct hm_host_config old = before ? *before : (struct hm_host_config){};
+    struct hm_host_config now = after ? *after : (struct hm_host_config){};
+    const uint64_t expired_count = take_expiries(&old, &now);
     json_t *changes = json_array();
-    HM_AUTO_FREE bool *is_paired = hm_alloc(old->services_count + 1, sizeof *is_paired);
+    HM_AUTO_FREE bool *is_paired = hm_alloc(old.services_count + 1, sizeof *is_paired);
     uint32_t next = 0;
-    HM_EACH(now->services, now->services_count, service) {
-        compare_instance(host, pair_instance(old, service, is_paired, &next),
+    HM_EACH(now.services, now.services_count, service) {
+        compare_instance(host, pair_instance(&old, service, is_paired, &next),
                          before ? "new" : nullptr, service, changes);
     }
-    HM_EACH(old->services, old->services_count, service) {
-        if (!is_paired[service - old->services]) {
+    const size_t removed_count = HM_SUM(is_paired, old.services_count, one, !*one);
+    HM_EACH(old.services, old.services_count, service) {
+        if (!is_paired[service - old.services]) {
             const struct instance_change change = {
-                service, name_condition(service), after ? "withdrawn" : "removed",
+                service, name_condition(service),
+                after ? name_removal(*service, expired_count, removed_count) : "removed",
                 hm_bytes_of_text(after ? "" : departure), .has_new_state = true};
             add_change(host, &change, changes);
         }
     }
-    if (old->services_count && now->services_count) {
-        compare_host(host, old, now, changes);
+    if (old.services_count && now.services_count) {
+        compare_host(host, &old, &now, changes);
     }
     return changes;
 }

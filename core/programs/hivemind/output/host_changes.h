@@ -6,8 +6,8 @@
 #include <jansson.h>
 
 /* Returns a new array with an object for each instance that differs: `service`, `port`, `from`,
- * `to`, an optional `reason`, and `text`. `from` and `to` are conditions, or `new` and `withdrawn`.
- * A change of the host's own addresses or tags is an object with only `text`.
+ * `to`, an optional `reason`, and `text`. `from` and `to` are conditions, or `new`, `withdrawn` and
+ * `expired`. A change of the host's own addresses or tags is an object with only `text`.
  *
  * `before` is nullptr if it is unknown; all instances are then listed, without `from`. `after` is
  * nullptr if the host is removed; `to` is then `removed`, and the reason is `departure`. All texts

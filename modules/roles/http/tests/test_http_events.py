@@ -5,6 +5,7 @@ import http.client
 import os
 import signal
 import socket
+import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -51,6 +52,27 @@ def test_paging_continues_across_a_restore():
             assert late == {"events": [], "next": newest + 50, "gap": False}, late
             assert Api(port).get(f"/events?from={newest + 50}&wait=1s{selected}") == ahead
         assert Api(port).get(f"/events?from={newest}&wait=100ms") == {"events": [], "next": newest, "gap": False}
+
+
+def test_an_expiry_is_not_a_withdrawal():
+    with Cluster() as cluster:
+        node, port = start_node(cluster)
+        assert node.cli("announce", "other", "8081").returncode == 0
+        with Stream(port, "/events") as stream:
+            def next_removal():
+                while True:
+                    event = stream.read()["data"]
+                    assert "expiries" not in event["summary"], event
+                    if re.search("(expired|withdrawn)$", event["summary"]):
+                        return event["details"]["changes"][0]["to"]
+
+            until("the stream has begun", lambda: node.facts()["http.streams"] == "1")
+            assert node.cli("announce", "web", "8080", "--ttl", "1s").returncode == 0
+            assert next_removal() == "expired"
+            assert node.cli("announce", "web", "8080", "--ttl", "1h").returncode == 0
+            assert node.cli("withdraw", "web").returncode == 0
+            assert next_removal() == "withdrawn"
+        assert "-> expired\n" in node.cli("events", "--service", "web").stdout
 
 
 def test_events_are_filtered_by_service_and_host():
