@@ -349,6 +349,11 @@ void hm_check_assume_starting(struct hm_check *check)
     hm_check_assume_health(check, HM_HEALTH_FAILING);
 }
 
+bool hm_check_is_starting(const struct hm_check *check)
+{
+    return check && (check->is_starting || hm_check_is_starting(check->next_of_service));
+}
+
 void hm_check_wait(struct hm_check *check, bool waits)
 {
     for (; check; check = check->next_of_service) {

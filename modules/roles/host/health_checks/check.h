@@ -54,6 +54,8 @@ void hm_check_assume_health(struct hm_check *check, enum hm_health health);
 /* Like hm_check_assume_health, for a service that was passing before the machine booted. The
  * service is failing until its first pass, and is checked more often meanwhile. */
 void hm_check_assume_starting(struct hm_check *check);
+/* Returns true until the service has passed after hm_check_assume_starting. */
+[[nodiscard]] bool hm_check_is_starting(const struct hm_check *check);
 
 /* If `waits` is true, holds the service until a new check passes, regardless of earlier results.
  * Otherwise releases the hold. */

@@ -10,6 +10,14 @@
 #define PASSED_CHECKS_FILE "passed"
 #define BOOT_FILE          "boot"
 
+/* The values are part of the keys in the file. */
+enum saved_state : uint8_t {
+    SAVED_PASSING = 0,
+    SAVED_FAILING = 1,
+    SAVED_STARTING = 2, /* see hm_check_assume_starting */
+    SAVED_NOTHING,
+};
+
 void hm_host_save_if_changed(struct hm_host *host, const char *file,
                              const struct hm_message *message, struct hm_buf *stored)
 {
@@ -29,16 +37,25 @@ static bool is_to_keep(const struct hm_host_service *service)
         return false;
     }
     return !service->service.checked ||
-           (!hm_check_waits(service->check) && !hm_check_is_closed(service->check));
+           (!hm_check_waits(service->check) &&
+            (hm_check_is_starting(service->check) || !hm_check_is_closed(service->check)));
 }
 
-/* Returns the file key for a service with this health. A container's key changes with every
+static enum saved_state state_of(const struct hm_check *check)
+{
+    if (hm_check_health(check) == HM_HEALTH_PASSING) {
+        return SAVED_PASSING;
+    }
+    return hm_check_is_starting(check) ? SAVED_STARTING : SAVED_FAILING;
+}
+
+/* Returns the file key for a service in this state. A container's key changes with every
  * boot, because its port may then belong to another container. */
 static struct hm_name key_of(const struct hm_host *host, const struct hm_host_service *own,
-                             enum hm_health health)
+                             enum saved_state state)
 {
     uint64_t start = hm_host_container(own) ? host->machine_start : 0;
-    return hm_host_service_key(own, start + (own->service.checked && health != HM_HEALTH_PASSING));
+    return hm_host_service_key(own, start + (own->service.checked ? state : 0));
 }
 
 void hm_host_save_check_states(struct hm_host *host)
@@ -55,7 +72,7 @@ void hm_host_save_check_states(struct hm_host *host)
         const struct hm_host_service *own = services->items[i];
         if (is_to_keep(own)) {
             passed->services[passed->services_count++] = (struct hm_passed_service){
-                key_of(host, own, hm_check_health(own->check)), own->service.port};
+                key_of(host, own, state_of(own->check)), own->service.port};
         }
     }
     hm_host_save_if_changed(host, PASSED_CHECKS_FILE, &message, &host->saved_check_states);
@@ -64,6 +81,21 @@ void hm_host_save_check_states(struct hm_host *host)
         host->has_booted = false;
         hm_boot_file_save(host->ctx, BOOT_FILE, host->machine_start);
     }
+}
+
+/* A service without an explicit check is saved only to record that its port was once open. */
+static enum saved_state find_saved_state(const struct hm_host *host,
+                                         const struct hm_node_passed *passed,
+                                         const struct hm_host_service *own)
+{
+    for (enum saved_state state = SAVED_PASSING; state < SAVED_NOTHING; state++) {
+        const struct hm_name key = key_of(host, own, state);
+        if (HM_FIND(passed->services, passed->services_count, saved,
+                    saved->port == own->service.port && hm_name_equal_nocase(&saved->name, &key))) {
+            return own->service.checked ? state : SAVED_FAILING;
+        }
+    }
+    return SAVED_NOTHING;
 }
 
 /* Restores the health from before the restart. Services with an explicit check are restored only
@@ -77,23 +109,18 @@ static void restore_previous_health(struct hm_host *host, uint64_t joined)
                                              HM_MSG_node_passed, &arena, &message) == HM_OK;
     for (size_t i = 0; is_decoded && i < host->settings.services.count; i++) {
         const struct hm_host_service *own = host->settings.services.items[i];
-        enum hm_health before = HM_HEALTH_UNKNOWN;
-        for (enum hm_health one = HM_HEALTH_PASSING; one <= HM_HEALTH_FAILING; one++) {
-            struct hm_name key = key_of(host, own, one);
-            bool is_saved = HM_FIND(passed->services, passed->services_count, saved,
-                                    saved->port == own->service.port &&
-                                        hm_name_equal_nocase(&saved->name, &key));
-            if (is_saved) {
-                before = one;
-            }
+        const enum saved_state before = find_saved_state(host, passed, own);
+        if (before == SAVED_NOTHING) {
+            continue;
         }
-        if (before && own->service.checked && joined == 0) {
+        if (own->service.checked && joined == 0) {
             host->undecided = true;
-        } else if (before && (!own->service.checked || passed->joined == joined)) {
-            if (host->has_booted && before == HM_HEALTH_PASSING) {
+        } else if (!own->service.checked || passed->joined == joined) {
+            if (before == SAVED_STARTING || (host->has_booted && before == SAVED_PASSING)) {
                 hm_check_assume_starting(own->check);
             } else {
-                hm_check_assume_health(own->check, before);
+                hm_check_assume_health(own->check, before == SAVED_PASSING ? HM_HEALTH_PASSING
+                                                                           : HM_HEALTH_FAILING);
             }
         }
     }

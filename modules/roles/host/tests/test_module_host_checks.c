@@ -571,6 +571,24 @@ TEST(an_instance_is_a_last_resort_after_a_boot_until_one_check_passes)
     fixture_fini(&ctx);
 }
 
+TEST(the_fast_checks_after_a_boot_survive_a_restart_of_the_node)
+{
+    struct hm_module_ctx ctx;
+    HM_LOCAL(hm_buf, yaml);
+    uint16_t port = prepare_boot(&ctx, &yaml);
+    for (int start_count = 0; start_count < 3; start_count++) {
+        start_again(&ctx, hm_buf_text(&yaml), 0);
+        ctx.joined = 7;
+        run_connections_for(&ctx, 3000);
+        expect_health(&ctx, port, '-');
+    }
+    int fd = listen_on(&port);
+    run_connections_for(&ctx, 850);
+    expect_health(&ctx, port, '+');
+    close(fd);
+    fixture_fini(&ctx);
+}
+
 TEST(a_boot_file_from_before_a_rollback_is_ignored)
 {
     struct hm_module_ctx ctx;
