@@ -4,7 +4,7 @@
 #include "core/node/catalog/catalog.h"
 #include "core/node/catalog/instances.h"
 #include "core/service/connection_counts.h"
-#include "core/service/tags.h"
+#include "core/service/relay_tag.h"
 
 #include <hivemind/system.h>
 
@@ -47,6 +47,12 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
     add_drained(survey, &instance->addr, false);
     if (HM_FIND(service->tags, service->tags_count, tag, hm_name_is(&tag->name, HM_UDP_TAG))) {
         add_drained(survey, &instance->addr, true);
+    }
+    /* Only the relay's own nginx connects to the target. On another machine, the same loopback
+     * address belongs to another application. */
+    const struct hm_addr target = hm_tags_relay_target(service->tags, service->tags_count);
+    if (!hm_addr_is_none(&target) && hm_addr_same_ip(&instance->addr, &survey->builder->own)) {
+        add_drained(survey, &target, false);
     }
 }
 

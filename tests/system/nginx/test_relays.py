@@ -103,6 +103,22 @@ def test_the_relay_changes_nothing_and_its_own_nginx_skips_it(machine):
     assert not is_open(3001)
 
 
+def test_a_drain_waits_for_the_connections_to_the_target(machine):
+    with socket.create_server(("127.0.0.1", 3050)) as application, concurrent.futures.ThreadPoolExecutor() as pool:
+        application.settimeout(DEADLINE_S)
+        machine.run("announce", "slow", 3051, "--to", "127.0.0.1:3050", "--vhost", "slow.corp.internal", "--wait-healthy=20s")
+        posted = pool.submit(machine.request, "slow", "/", "POST")
+        while True:  # `announce` has made connections too
+            with application.accept()[0] as connection:
+                if connection.recv(4096).startswith(b"POST"):
+                    assert "has 1 open connection" in machine.run("drain", "slow", "--wait=300ms", code=1).stderr
+                    connection.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
+                    break
+        assert posted.result()[0] == 204
+        machine.run("drain", "slow", "--wait=20s")
+    machine.run("withdraw", "slow")
+
+
 def test_the_checks_test_the_target(machine):
     def find_condition():
         return machine.node.json("services", "wiki")[0]["condition"]
