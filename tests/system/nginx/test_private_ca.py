@@ -38,8 +38,8 @@ class Lab:
         self.control.process.send_signal(signal.SIGHUP)
         return [self.add_nginx(name) for name in names]
 
-    def add_nginx(self, name):
-        nginx = add_nginx(self.cluster, self.stack, name)
+    def add_nginx(self, name, more=""):
+        nginx = add_nginx(self.cluster, self.stack, name, more)
         until(f"{name} has the records", lambda: run(nginx, "list").returncode == 0)
         return nginx
 
@@ -176,6 +176,13 @@ def test_more_sites_than_fit_into_one_write_are_issued_and_deleted(shared):
     assert not read_serial(nginx, f"s0-0.{zone}", old)
 
 
+def test_the_redirects_of_the_largest_certificate_are_stored(shared):
+    lab, nginx, _ = shared
+    other = nginx_https.Authority(lab.cluster.dir / "large")
+    assert run(nginx, "add", other.make("all", *(f"{n}.f" for n in range(250))), "--redirect").returncode == 0
+    assert "HTTP is not redirected" not in https(nginx, "add", other.make("some", "0.f", "249.f"))
+
+
 def test_bad_arguments_are_refused(shared):
     _, nginx, _ = shared
     for zone in "d.home.arpa", "e.home.arpa":
@@ -196,6 +203,15 @@ def test_bad_arguments_are_refused(shared):
     ):
         result = run(nginx, *words.split())
         assert result.returncode == 2 and advice in result.stderr, result
+
+
+def test_doctor_asks_for_a_copy_if_no_control_node_runs_nginx(lab):
+    lab.control = lab.cluster.add("c1", free_ports(1)[0], "control", "control: {bootstrap: true}\n", host="127.0.0.2")
+    until("the node is healthy", lab.control.start().is_healthy)
+    nginx = lab.add_nginx("n1", more=f"join 127.0.0.2:{lab.control.port};")
+    assert run(nginx, "on", "--zone", "bank.example", "--private-ca", "--yes").returncode == 2
+    assert not enable(nginx, "home.arpa")["in_backup"]
+    assert "Keep a secret copy" in lab.diagnose("notes")
 
 
 @pytest.mark.full
