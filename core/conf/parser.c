@@ -47,6 +47,11 @@ static void refuse_form(struct reader *reader, struct hm_conf_node *node)
     }
     const char *name = key ? key->name : "the file";
     const char *wanted = hm_conf_type_terms(key ? key->type : HM_CONF_MAP)->article;
+    HM_LOCAL(hm_buf, entries); /* the form alone does not say what a table's entries are */
+    if (key && key->shape == HM_CONF_TABLE && key->help) {
+        hm_buf_printf(&entries, " (%s)", key->help);
+    }
+    const char *hint = hm_buf_text(&entries);
     if (!reader->conf->is_yaml) {
         if (node->shape == HM_CONF_LIST) {
             wanted = "a list";
@@ -62,16 +67,16 @@ static void refuse_form(struct reader *reader, struct hm_conf_node *node)
                       hm_conf_events_kind_text(&reader->events),
                       key->type == HM_CONF_MAP ? "- before each entry" : "[one, two]");
     } else if (node->shape != HM_CONF_ONE || !key || key->type == HM_CONF_MAP) {
-        hm_conf_error(reader->errors, &at, "%s must be a map, not %s: write 'name: value' lines",
-                      name, hm_conf_events_kind_text(&reader->events));
+        hm_conf_error(reader->errors, &at, "%s must be a map, not %s: write 'name: value' lines%s",
+                      name, hm_conf_events_kind_text(&reader->events), hint);
     } else if (hm_conf_events_at_null(&reader->events)) {
-        hm_conf_error(reader->errors, &at, "%s has no value: specify %s, or remove the line", name,
-                      wanted);
+        hm_conf_error(reader->errors, &at, "%s has no value: specify %s, or remove the line%s",
+                      name, wanted, hint);
     } else {
         const char *example = hm_conf_type_terms(key->type)->example;
-        hm_conf_error(reader->errors, &at, "%s must be %s, not %s%s%s", name, wanted,
+        hm_conf_error(reader->errors, &at, "%s must be %s, not %s%s%s%s", name, wanted,
                       hm_conf_events_kind_text(&reader->events), example ? ": " : "",
-                      example ? example : "");
+                      example ? example : "", hint);
     }
     hm_conf_events_skip(&reader->events);
 }

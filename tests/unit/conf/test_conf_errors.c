@@ -152,7 +152,8 @@ TEST(test_structure_errors_are_reported_with_a_fix, set_up, tear_down)
         {"key_file: /k\n"
          "roles: [host]\n"
          "dns: {limits: 3, zones: [{name: a, nameservers: [x]}]}\n",
-         "a.yaml:3:15: limits must be a map, not a single value: write 'name: value' lines\n"
+         "a.yaml:3:15: limits must be a map, not a single value: write 'name: value' lines "
+         "(a table)\n"
          "a.yaml:3:49: nameservers must be a map, not a list: write 'name: value' lines\n"},
     };
     expect_all(*test_state, cases, COUNT(cases));
