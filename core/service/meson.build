@@ -1,6 +1,7 @@
 service_sources = files(
   'availability.c',
   'availability_text.c',
+  'certificate_zones.c',
   'check_failure.c',
   'check_tag.c',
   'connection_counts.c',

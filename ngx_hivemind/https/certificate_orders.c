@@ -1,8 +1,8 @@
 #include "ngx_hivemind/https/certificate_orders.h"
 
 #include "core/base/utf8.h"
-#include "core/conf/networks.h"
 #include "core/io/os/text_file.h"
+#include "core/service/certificate_zones.h"
 #include "core/wire/legacy_phrases.h"
 #include "ngx_hivemind/https/private_ca.h"
 #include "ngx_hivemind/https/site_names.h"
@@ -167,12 +167,6 @@ static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsi
     return next > hm_wall_ms() + DAY_MS ? 0 : next;
 }
 
-/* Returns true if the site's name looks like a public domain name. */
-static bool is_public(struct hm_bytes site)
-{
-    return memchr(site.data, '.', site.size) && !hm_networks_is_private_name(site);
-}
-
 /* Returns true if the CA for `zone` is responsible for the site. An empty zone matches public
  * names; *.ZONE matches that wildcard and ZONE. Invalid names such as ../../x never match,
  * because uacme uses the name as a directory. */
@@ -184,7 +178,7 @@ static bool is_ca_responsible(struct hm_bytes zone, struct hm_bytes site)
     if (hm_is_wildcard(zone)) {
         return hm_bytes_equal(site, hm_is_wildcard(site) ? zone : hm_parent_domain(zone));
     }
-    return zone.size ? hm_text_is_within(site, zone) : is_public(site);
+    return zone.size ? hm_text_is_within(site, zone) : hm_certificate_name_is_public(site);
 }
 
 bool hm_orders_is_covered(const struct hm_https *https, struct hm_bytes site)
@@ -205,16 +199,13 @@ static bool has_zone(const struct hm_https *https, struct hm_bytes site)
 const struct hm_module_record *hm_orders_authority(const struct hm_https *https,
                                                    struct hm_bytes site)
 {
-    if (!hm_name_is_vhost(site)) {
-        return NULL;
+    /* Look up each zone, because the number of CA records is unbounded. */
+    HM_LOCAL(hm_buf, zone);
+    const struct hm_module_record *found = NULL;
+    for (size_t cursor = 0; !found && hm_certificate_next_zone(site, &cursor, &zone);) {
+        found = hm_https_find(https, ON, hm_buf_view(&zone));
     }
-    /* Look up each suffix, longest first, because the number of CA records is unbounded. */
-    const struct hm_module_record *found =
-        hm_is_wildcard(site) ? NULL : hm_https_find(https, ON "*.", site);
-    for (struct hm_bytes zone = site; !found && zone.size; zone = hm_parent_domain(zone)) {
-        found = hm_https_find(https, ON, zone);
-    }
-    return found || !is_public(site) ? found : hm_https_find(https, ON, (struct hm_bytes){0});
+    return found;
 }
 
 /* Like hm_orders_authority, but returns nullptr for a private CA. */
@@ -360,7 +351,7 @@ static const char *check_zone(struct hm_bytes zone, struct hm_bytes url)
     if (!hm_name_is_domain(zone)) {
         return "invalid zone: expected a domain name such as corp.internal";
     }
-    if (!is_public(zone) && memmem(url.data, url.size, own, strlen(own))) {
+    if (!hm_certificate_name_is_public(zone) && memmem(url.data, url.size, own, strlen(own))) {
         return "Let's Encrypt cannot issue certificates for a private zone. Specify another "
                "certificate authority with `--directory URL`";
     }

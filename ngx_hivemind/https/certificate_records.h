@@ -11,6 +11,7 @@
 #include "core/role_support/shared_secret.h"
 #include "ngx_hivemind/https/certificate.h"
 #include "ngx_hivemind/https/order_slots.h"
+#include "ngx_hivemind/protocol/https_records.h"
 #include "ngx_hivemind/routing/table_writer.h"
 
 #include <hivemind/base.h>
@@ -56,20 +57,17 @@ struct hm_https {
     struct hm_clock_check clock; /* a node with a skewed clock orders no certificates */
 };
 
-/* ---- records: the key is a kind, which ends with a space, and a name in lower case ---- */
+/* ---- further records; see https_records.h ---- */
 
-#define HM_HTTPS_SCOPE "nginx.https"
 /* The responses of running orders (<hivemind/federation.h>), keyed by the site's name. */
 #define HM_HTTPS_CHALLENGES_SCOPE "nginx" HM_CHALLENGES_SCOPE_SUFFIX
 #define HM_HTTPS_FEDERATION_ROLE  "dc"
 
-#define HM_HTTPS_SITE     "site "
 #define HM_HTTPS_REDIRECT "redirect "
 /* Key prefix; certificate_orders.h describes this record kind and the next. */
 #define HM_HTTPS_ORDER   "order "
 #define HM_HTTPS_ISSUER  "issuer "
 #define HM_HTTPS_ACCOUNT "account "
-#define HM_HTTPS_ON      "on "
 #define HM_HTTPS_VHOST   "" /* for hm_https_next: the virtual hosts of the cluster */
 
 #define HM_HTTPS_NOT_READABLE "not readable: the nodes that could decrypt it are unavailable"
