@@ -29,6 +29,7 @@ nginx_http_names = nginx_both_names + [
   'http/idle_sweep.c',
   'http/location_settings.c',
   'http/login_check.c',
+  'http/password_check.c',
   'http/module.c',
   'http/notices.c',
   'http/outcome.c',

@@ -116,17 +116,21 @@ const char *hm_site_redirect_find_error(const struct hm_declared_route *route)
 /* ---- login ---- */
 
 static const struct hm_conf_key login_keys[] = {
-    {"service", HM_CONF_SERVICE, .required = true, .help = "service that checks each request"},
-    {"path", HM_CONF_TEXT, .required = true, .help = "path of the check, which may have a query"},
+    {"service", HM_CONF_SERVICE, .one_of = "form", .required = true,
+     .help = "service that checks each request"},
+    {"path", HM_CONF_TEXT,
+     .help = "path of the service's check, which may have a query; required with `service`"},
     {"sign_in", HM_CONF_TEXT, .absent = "a client without a session gets status 401",
      .help = "path or URL to which a browser without a session is redirected"},
+    {"users", HM_CONF_TEXT, HM_CONF_TABLE, .names = HM_CONF_TEXT, .one_of = "form",
+     .required = true, .help = "user names, each with its digest from `hivemind password`"},
 };
 const struct hm_conf_schema hm_site_login_schema = {login_keys, HM_COUNT(login_keys), "A login."};
 const char *const hm_site_login_choices[] = {NO_LOGIN, nullptr};
 
 static bool states_login(const struct hm_site_options *options)
 {
-    return options->states_login;
+    return options->states_login && hm_site_login_kind(&options->login) != HM_LOGIN_USERS;
 }
 
 static struct hm_key_error parse_login(struct hm_bytes text, struct hm_arena *,
@@ -175,6 +179,9 @@ static const char *find_login_error(const struct hm_site_options *options)
         bool is_empty = !login->service.size && !login->path.size && !login->sign_in.size;
         return is_empty ? NULL : "expected `none`, or a `service` and a `path`";
     }
+    if (login->path.size == 0) {
+        return "a login with `service` needs a `path`, such as /oauth2/auth";
+    }
     if (!is_path(login->path)) {
         return "`path` must be a path such as /oauth2/auth, with at most 512 ASCII characters, and "
                "without spaces or a fragment";
@@ -198,10 +205,21 @@ static struct hm_key_error check_login(const struct hm_site_declaration *,
 
 void hm_site_login_describe(const struct hm_site_login *login, struct hm_buf *out)
 {
-    if (login->service.size) {
-        hm_buf_printf(out, "login %s %.*s", login->service.text, HM_TEXT(login->path));
-    } else {
+    struct hm_bytes rest = login->users;
+    const char *before = "login users ";
+    switch (hm_site_login_kind(login)) {
+    case HM_LOGIN_NONE:
         hm_buf_append_text(out, "login none");
+        break;
+    case HM_LOGIN_SERVICE:
+        hm_buf_printf(out, "login %s %.*s", login->service.text, HM_TEXT(login->path));
+        break;
+    case HM_LOGIN_USERS:
+        for (struct hm_site_user user; hm_site_text_next_entry(&rest, &user.name, &user.digest);) {
+            hm_buf_printf(out, "%s%.*s", before, HM_TEXT(user.name));
+            before = ", ";
+        }
+        break;
     }
 }
 
@@ -213,6 +231,62 @@ static void describe_login(const struct hm_site_options *options, const char *se
     if (options->login.sign_in.size) {
         hm_buf_printf(out, " (sign in at %.*s)", HM_TEXT(options->login.sign_in));
     }
+}
+
+/* ---- login.users ---- */
+
+static bool states_users(const struct hm_site_options *options)
+{
+    return hm_site_login_kind(&options->login) == HM_LOGIN_USERS;
+}
+
+static struct hm_key_error parse_users(struct hm_bytes text, struct hm_arena *,
+                                       struct hm_site_options *out)
+{
+    if (text.size == 0) {
+        return (struct hm_key_error){"the list is empty. Run `hivemind password USER`, and add its "
+                                     "line. To remove the login, write `login: none`"};
+    }
+    out->states_login = true;
+    out->login.users = text;
+    return (struct hm_key_error){};
+}
+
+static void print_users(const struct hm_site_options *options, struct hm_buf *out)
+{
+    hm_buf_append(out, options->login.users.data, options->login.users.size);
+}
+
+static struct hm_key_error check_users(const struct hm_site_declaration *,
+                                       const struct hm_site_options *options)
+{
+    struct hm_bytes rest = options->login.users;
+    if (rest.size && rest.data[rest.size - 1] == '\t') {
+        return (struct hm_key_error){"the list ends with an empty entry"};
+    }
+    struct hm_site_user previous = {}, user;
+    for (uint32_t i = 0; hm_site_text_next_entry(&rest, &user.name, &user.digest); i++) {
+        const char *message = hm_site_user_find_error(&user);
+        if (message) {
+            return (struct hm_key_error){message, i};
+        }
+        if (i == HM_SITE_USERS_MAX) {
+            return (struct hm_key_error){
+                "a login can have at most 32 users. For more users, use a login service", i};
+        }
+        if (i && hm_bytes_compare(previous.name, user.name) >= 0) {
+            return (struct hm_key_error){"the users must be sorted, and listed only once", i};
+        }
+        previous = user;
+    }
+    return (struct hm_key_error){};
+}
+
+/* A difference lists the users separately, so that a new user does not repeat the whole list. */
+static void describe_users(const struct hm_site_options *, const char *separator,
+                           struct hm_buf *out)
+{
+    hm_buf_printf(out, "%slogin with passwords", separator);
 }
 
 /* ---- response_headers ---- */

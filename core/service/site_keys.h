@@ -11,6 +11,7 @@
 
 #include "core/conf/value.h"
 #include "core/service/site_structs.h"
+#include "core/service/site_users.h"
 
 enum { HM_SITE_TIMEOUT_MS_MIN = 2000, HM_SITE_TIMEOUT_MS_MAX = 86400000 };
 
@@ -89,7 +90,18 @@ void hm_site_key_print(const struct hm_site_key *key, const struct hm_site_optio
 /* Appends a text of a single value as a site file has it, such as 90s for a duration. */
 void hm_site_text_spell(const struct hm_conf_key *schema, struct hm_bytes text, struct hm_buf *out);
 
-/* Appends a text such as "login sso /check". Equal logins have the same text. */
+enum hm_login_kind { HM_LOGIN_NONE, HM_LOGIN_SERVICE, HM_LOGIN_USERS };
+
+/* nullptr stands for no login. */
+static inline enum hm_login_kind hm_site_login_kind(const struct hm_site_login *login)
+{
+    if (login && login->users.size) {
+        return HM_LOGIN_USERS;
+    }
+    return login && login->service.size ? HM_LOGIN_SERVICE : HM_LOGIN_NONE;
+}
+
+/* Appends a text such as "login sso /check" or "login users alice, bob", without digests. */
 void hm_site_login_describe(const struct hm_site_login *login, struct hm_buf *out);
 /* Returns a static message if the field `redirect` of the route is invalid, and otherwise NULL. */
 const char *hm_site_redirect_find_error(const struct hm_declared_route *route);

@@ -136,7 +136,8 @@ bool hm_site_login_equal(const struct hm_site_login *a, const struct hm_site_log
     if (!a || !b) {
         return a == b;
     }
-    return hm_name_equal(&a->service, &b->service) && hm_bytes_equal(a->path, b->path);
+    return hm_name_equal(&a->service, &b->service) && hm_bytes_equal(a->path, b->path) &&
+           hm_bytes_equal(a->users, b->users);
 }
 
 const struct hm_site_login *hm_site_next_login(const struct hm_site_declaration *site,
@@ -150,12 +151,45 @@ const struct hm_site_login *hm_site_next_login(const struct hm_site_declaration 
     return login;
 }
 
+static const struct hm_site_login *next_login_of_kind(const struct hm_site_declaration *site,
+                                                      enum hm_login_kind kind, size_t *cursor)
+{
+    const struct hm_site_login *login;
+    do {
+        login = hm_site_next_login(site, cursor);
+    } while (login && hm_site_login_kind(login) != kind);
+    return login;
+}
+
+bool hm_site_has_login_kind(const struct hm_site_declaration *site, enum hm_login_kind kind)
+{
+    return next_login_of_kind(site, kind, &(size_t){0}) != nullptr;
+}
+
+const struct hm_name *hm_site_next_login_service(const struct hm_site_declaration *site,
+                                                 size_t *cursor)
+{
+    const struct hm_site_login *login = next_login_of_kind(site, HM_LOGIN_SERVICE, cursor);
+    return login ? &login->service : nullptr;
+}
+
+struct hm_bytes hm_site_login_find_digest(const struct hm_site_login *login, struct hm_bytes name)
+{
+    struct hm_bytes rest = login->users;
+    for (struct hm_site_user user; hm_site_text_next_entry(&rest, &user.name, &user.digest);) {
+        if (hm_bytes_equal(user.name, name)) {
+            return user.digest;
+        }
+    }
+    return (struct hm_bytes){};
+}
+
 bool hm_site_has_login_service(const struct hm_site_declaration *site,
                                const struct hm_name *service)
 {
-    const struct hm_site_login *login;
-    for (size_t cursor = 0; (login = hm_site_next_login(site, &cursor));) {
-        if (hm_name_equal(&login->service, service)) {
+    const struct hm_name *other;
+    for (size_t cursor = 0; (other = hm_site_next_login_service(site, &cursor));) {
+        if (hm_name_equal(other, service)) {
             return true;
         }
     }

@@ -51,7 +51,7 @@ hm_site_find_newest_key(const struct hm_site_declaration *site);
 static inline const struct hm_site_login *
 hm_site_options_login(const struct hm_site_options *options)
 {
-    return options->login.service.size ? &options->login : NULL;
+    return hm_site_login_kind(&options->login) != HM_LOGIN_NONE ? &options->login : NULL;
 }
 
 /* Returns true if both logins admit the same clients. NULL stands for no login. */
@@ -66,6 +66,14 @@ static inline bool hm_site_has_login(const struct hm_site_declaration *site)
     return hm_site_next_login(site, &(size_t){0}) != NULL;
 }
 
+[[nodiscard]] bool hm_site_has_login_kind(const struct hm_site_declaration *site,
+                                          enum hm_login_kind kind);
+/* Like hm_site_next_login, for the services of the logins that have one. */
+const struct hm_name *hm_site_next_login_service(const struct hm_site_declaration *site,
+                                                 size_t *cursor);
+/* Returns a view of the user's digest, which is empty if the login does not list the name. */
+[[nodiscard]] struct hm_bytes hm_site_login_find_digest(const struct hm_site_login *login,
+                                                        struct hm_bytes name);
 /* Returns true if `service` checks a login of the site or of one of its routes. */
 bool hm_site_has_login_service(const struct hm_site_declaration *site,
                                const struct hm_name *service);

@@ -4,11 +4,12 @@
 
 #include "core/wire/message.h"
 
-/* Forward authentication to a service. */
+/* Forward authentication to a service, or a list of users. hm_site_login_kind tells them apart. */
 struct hm_site_login {
-    struct hm_name service;  /* lowercase; empty: no login */
+    struct hm_name service;  /* lowercase; empty for the other kinds */
     struct hm_bytes path;    /* the path and query of the check */
     struct hm_bytes sign_in; /* where a browser without a session is redirected; may be empty */
+    struct hm_bytes users;   /* the canonical text of the table from names to digests */
 };
 
 /* The values of the keys in site_keys.def. A zeroed struct states no key. */

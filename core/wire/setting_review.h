@@ -35,9 +35,13 @@
 
 /* The numbers 20 to 22 were requests of release 1.3, and must not be reused. */
 
-/* A request to the role `control`, without a body. If a site has a login, returns the line
+/* A request to the role `control`, without a body. If a site has a login service, returns the line
  * "NODE FILE:LINE" for each nginx node with a server that cannot check logins. */
 #define HM_LOGIN_LOCATIONS_REQUEST 25u
+
+/* A request to the role `control`, without a body. Returns one warning on each line for the sites
+ * that have passwords and no HTTPS, up to a limit. */
+#define HM_UNENCRYPTED_PASSWORDS_REQUEST 560u
 
 /* A request to the role `nginx`, without a body. Returns one warning on each line for the declared
  * sites that a `server` block of that nginx hides. */

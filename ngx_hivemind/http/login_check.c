@@ -28,8 +28,6 @@ ngx_http_hivemind_find_login_check(const ngx_http_request_t *r)
     return NULL;
 }
 
-/* ---- the subrequest ---- */
-
 static bool copy_text(ngx_pool_t *pool, struct hm_bytes *text)
 {
     if (text->size == 0) {
@@ -39,16 +37,15 @@ static bool copy_text(ngx_pool_t *pool, struct hm_bytes *text)
     return text->data != NULL;
 }
 
-ngx_int_t ngx_http_hivemind_begin_login_check(ngx_http_request_t *r, const struct hm_site *site,
-                                              const struct hm_site_login *login)
+struct ngx_http_hivemind_login_check *
+ngx_http_hivemind_add_login_check(ngx_http_request_t *r, const struct hm_site *site,
+                                  const struct hm_site_login *login)
 {
-    static ngx_str_t location = ngx_string(HM_NGINX_LOGIN_LOCATION);
     const struct ngx_http_hivemind_login_check *previous = ngx_http_hivemind_find_login_check(r);
     ngx_pool_cleanup_t *cleanup =
         ngx_pool_cleanup_add(r->pool, sizeof(struct ngx_http_hivemind_login_check));
-    ngx_http_request_body_t *no_body = ngx_pcalloc(r->pool, sizeof *no_body);
-    if (cleanup == NULL || no_body == NULL) {
-        return NGX_HTTP_INTERNAL_SERVER_ERROR;
+    if (cleanup == NULL) {
+        return NULL;
     }
     struct ngx_http_hivemind_login_check *check = cleanup->data;
     *check = (struct ngx_http_hivemind_login_check){
@@ -60,11 +57,25 @@ ngx_int_t ngx_http_hivemind_begin_login_check(ngx_http_request_t *r, const struc
         .status = NGX_HTTP_INTERNAL_SERVER_ERROR,
         .completion = {ngx_http_hivemind_end_login_check, check}};
     cleanup->handler = stop_body_timer;
+    bool is_copied = copy_text(r->pool, &check->login.path) &&
+                     copy_text(r->pool, &check->login.sign_in) &&
+                     copy_text(r->pool, &check->login.users);
+    return is_copied ? check : NULL;
+}
+
+/* ---- the subrequest ---- */
+
+ngx_int_t ngx_http_hivemind_begin_login_check(ngx_http_request_t *r, const struct hm_site *site,
+                                              const struct hm_site_login *login)
+{
+    static ngx_str_t location = ngx_string(HM_NGINX_LOGIN_LOCATION);
+    struct ngx_http_hivemind_login_check *check = ngx_http_hivemind_add_login_check(r, site, login);
+    ngx_http_request_body_t *no_body = ngx_pcalloc(r->pool, sizeof *no_body);
     ngx_http_request_t *subrequest;
-    if (!copy_text(r->pool, &check->login.path) || !copy_text(r->pool, &check->login.sign_in) ||
+    if (check == NULL || no_body == NULL ||
         ngx_http_subrequest(r, &location, NULL, &subrequest, &check->completion,
                             NGX_HTTP_SUBREQUEST_WAITED) != NGX_OK) {
-        return check->status;
+        return NGX_HTTP_INTERNAL_SERVER_ERROR;
     }
     subrequest->request_body = no_body;
     subrequest->header_only = 1; /* begin_body may revoke this */

@@ -1,5 +1,6 @@
 /* The *check* of a login: the subrequest that asks an instance of the login service about a
- * request. */
+ * request. A login with `users` has a check without a subrequest, which only records the verdict.
+ */
 #pragma once
 
 #include "ngx_hivemind/routing/load_balancer.h"
@@ -35,6 +36,11 @@ struct ngx_http_hivemind_login_check {
 /* Returns the newest check of the main request, or NULL. */
 struct ngx_http_hivemind_login_check *
 ngx_http_hivemind_find_login_check(const ngx_http_request_t *r);
+/* Adds a check without a subrequest, which is NGX_HIVEMIND_CHECK_REFUSED with status 500. Returns
+ * NULL if memory is exhausted. */
+struct ngx_http_hivemind_login_check *
+ngx_http_hivemind_add_login_check(ngx_http_request_t *r, const struct hm_site *site,
+                                  const struct hm_site_login *login);
 /* Starts a check of the main request. Returns NGX_AGAIN, or status 500. */
 ngx_int_t ngx_http_hivemind_begin_login_check(ngx_http_request_t *r, const struct hm_site *site,
                                               const struct hm_site_login *login);

@@ -78,6 +78,18 @@ static void put_restrictions(struct hm_buf *out, const struct hm_site *site)
     }
 }
 
+static void put_users(struct hm_buf *out, struct hm_bytes users)
+{
+    const char *separator = "";
+    hm_buf_append_text(out, ",\"users\":[");
+    for (struct hm_site_user user; hm_site_text_next_entry(&users, &user.name, &user.digest);
+         separator = ",") {
+        hm_buf_append_text(out, separator);
+        put_string(out, user.name);
+    }
+    hm_buf_append_text(out, "]");
+}
+
 static void put_login(struct hm_buf *out, size_t start, struct hm_bytes prefix,
                       const struct hm_site_options *options)
 {
@@ -86,6 +98,9 @@ static void put_login(struct hm_buf *out, size_t start, struct hm_bytes prefix,
         put_string(out, prefix);
         hm_buf_append_text(out, ",\"service\":");
         put_string(out, hm_name_bytes(&options->login.service));
+        if (hm_site_login_kind(&options->login) == HM_LOGIN_USERS) {
+            put_users(out, options->login.users);
+        }
         hm_buf_append_text(out, "}");
     }
 }

@@ -486,6 +486,25 @@ static void add_trusting_service(struct batch *batch, const struct hm_site_decla
     }
 }
 
+/* Examines the sites that have a record for this kind of use. */
+static void add_trusting_services(struct batch *batch, enum hm_site_use kind)
+{
+    const struct hm_records *records = batch->records;
+    struct hm_range uses = hm_records_range(records, HM_SCOPE_SITE_USES);
+    const struct hm_record *use;
+    while ((use = hm_site_uses_next(records, kind, &uses))) {
+        struct hm_declared_name declared;
+        if (!find_declaration(batch, hm_site_use_name(use->key), NULL, &declared)) {
+            continue;
+        }
+        batch->work += ROUTE_WORK;
+        add_trusting_service(batch, &declared.site, hm_bytes_of_text("/"));
+        HM_EACH(declared.site.routes, declared.site.routes_count, route) {
+            add_trusting_service(batch, &declared.site, route->prefix);
+        }
+    }
+}
+
 /* Updates `trusting` if a site may have changed. A change of that set can affect every other site.
  */
 static void load_logins(struct batch *batch)
@@ -497,20 +516,8 @@ static void load_logins(struct batch *batch)
     }
     struct hm_route_keys previous = builder->trusting;
     builder->trusting = (struct hm_route_keys){0};
-    const struct hm_records *records = batch->records;
-    struct hm_range uses = hm_records_range(records, HM_SCOPE_SITE_USES);
-    const struct hm_record *use;
-    while ((use = hm_site_uses_next(records, HM_SITE_USE_LOGIN, &uses))) {
-        struct hm_declared_name declared;
-        if (!find_declaration(batch, hm_site_use_name(use->key), NULL, &declared)) {
-            continue;
-        }
-        batch->work += ROUTE_WORK;
-        add_trusting_service(batch, &declared.site, hm_bytes_of_text("/"));
-        HM_EACH(declared.site.routes, declared.site.routes_count, route) {
-            add_trusting_service(batch, &declared.site, route->prefix);
-        }
-    }
+    add_trusting_services(batch, HM_SITE_USE_LOGIN);
+    add_trusting_services(batch, HM_SITE_USE_PASSWORD);
     builder->all |= previous.count != builder->trusting.count ||
                     HM_FIND(previous.items, previous.count, key,
                             hm_route_keys_find(&builder->trusting, key) == HM_INDEX_END);
@@ -541,9 +548,9 @@ static void add_routed_services(const struct batch *batch, const struct hm_site_
     HM_EACH(site->routes, site->routes_count, route) {
         add_name(batch->builder, HM_ROUTE_SERVICE, hm_name_bytes(&route->service));
     }
-    const struct hm_site_login *login;
-    for (size_t cursor = 0; (login = hm_site_next_login(site, &cursor));) {
-        add_name(batch->builder, HM_ROUTE_SERVICE, hm_name_bytes(&login->service));
+    const struct hm_name *service;
+    for (size_t cursor = 0; (service = hm_site_next_login_service(site, &cursor));) {
+        add_name(batch->builder, HM_ROUTE_SERVICE, hm_name_bytes(service));
     }
 }
 

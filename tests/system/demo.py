@@ -516,6 +516,10 @@ The cluster is up. Try these commands in another terminal:
         print(f"""  {binary} split cart v1=75 v2=25 {control}    # the failing canary again
   curl -s -H 'Host: cart.demo.test' 'http://{net}21:8080/[1-300]' >/dev/null
   {binary} traffic cart {control}
+
+  {binary} password alice    # put its digest into the next command
+  echo 'sites: [{{name: cart.demo.test, service: cart, allow: any, login: {{users: {{alice: DIGEST}}}}}}]' | {binary} site apply - {control}
+  curl -u alice -H 'Host: cart.demo.test' http://{net}21:8080/
 """)
     for node, process in sorted(cluster.processes.items(), reverse=True):
         if node.startswith("web") or node.startswith("control"):

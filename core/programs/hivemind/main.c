@@ -29,8 +29,8 @@ static const struct hm_command *const commands[] = {
  * modules that are always built, so a plugin needs no way to choose a section. */
 static const struct hm_help_section sections[] = {
     {"Set up a cluster", NAMES("init", "join", "token")},
-    {"Publish services", NAMES("announce", "withdraw", "site", "https", "dns", "split", "pause",
-                               "resume", "drain", "undrain")},
+    {"Publish services", NAMES("announce", "withdraw", "site", "password", "https", "dns", "split",
+                               "pause", "resume", "drain", "undrain")},
     {"Inspect", NAMES("status", "doctor", "services", "members", "traffic", "events", "metrics")},
     {"Maintain", NAMES("role", "upgrade", "backup", "restore", "control", "leave", "forget")},
     {"Control access", NAMES("allow", "revoke", "keygen", "rotate-keys")},

@@ -111,11 +111,10 @@ struct hm_name hm_site_owner_of(const struct hm_records *records, struct hm_byte
 
 /* ---- services ---- */
 
-static const char *const use_words[] = {[HM_SITE_USE_SITE] = " site ",
-                                        [HM_SITE_USE_REDIRECT] = " redirect ",
-                                        [HM_SITE_USE_ROUTE] = " route ",
-                                        [HM_SITE_USE_LOGIN] = " login ",
-                                        [HM_SITE_USE_EXCLUSIVE] = " exclusive "};
+static const char *const use_words[] = {
+    [HM_SITE_USE_SITE] = " site ",         [HM_SITE_USE_REDIRECT] = " redirect ",
+    [HM_SITE_USE_ROUTE] = " route ",       [HM_SITE_USE_LOGIN] = " login ",
+    [HM_SITE_USE_PASSWORD] = " password ", [HM_SITE_USE_EXCLUSIVE] = " exclusive "};
 
 void hm_site_use_write_key(const struct hm_name *service, enum hm_site_use use,
                            struct hm_bytes name, struct hm_buf *out)

@@ -45,8 +45,9 @@ struct hm_name hm_site_owner_of(const struct hm_records *records, struct hm_byte
 enum hm_site_use {
     HM_SITE_USE_SITE,     /* the site's own service; the value is hm_site_service_allow */
     HM_SITE_USE_REDIRECT, /* the service of the redirect's target */
-    HM_SITE_USE_ROUTE,    /* also for a login, which selects instances like a route */
+    HM_SITE_USE_ROUTE,    /* also for a login service, which selects instances like a route */
     HM_SITE_USE_LOGIN,
+    HM_SITE_USE_PASSWORD,  /* the own service of a site that has a login with `users` */
     HM_SITE_USE_EXCLUSIVE, /* only in a cluster that was upgraded from release 1.3 */
 };
 

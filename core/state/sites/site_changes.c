@@ -90,10 +90,16 @@ void hm_site_uses_collect(struct hm_records *uses, const struct hm_declared_name
     HM_EACH(site->routes, site->routes_count, route) {
         add_use(uses, site, &route->service, HM_SITE_USE_ROUTE);
     }
-    const struct hm_site_login *login;
-    for (size_t cursor = 0; !name->target.size && (login = hm_site_next_login(site, &cursor));) {
-        add_use(uses, site, &login->service, HM_SITE_USE_ROUTE);
-        add_use(uses, site, &login->service, HM_SITE_USE_LOGIN);
+    if (name->target.size) {
+        return;
+    }
+    const struct hm_name *service;
+    for (size_t cursor = 0; (service = hm_site_next_login_service(site, &cursor));) {
+        add_use(uses, site, service, HM_SITE_USE_ROUTE);
+        add_use(uses, site, service, HM_SITE_USE_LOGIN);
+    }
+    if (hm_site_has_login_kind(site, HM_LOGIN_USERS)) {
+        add_use(uses, site, &site->service, HM_SITE_USE_PASSWORD);
     }
 }
 

@@ -18,8 +18,9 @@ static const struct hm_http_path paths[] = {
          "counts the sites that exceed the response limit of "
          "1 MiB. `restrictions` has the `prefix` and the `allowlist` of each restricted route. "
          "A site with the key `login` has `logins`, with the `prefix` and the login `service` of "
-         "each stated login; the service is "
-         "empty for `none`. `source` is as in GET /sites",
+         "each stated login. A login with passwords has an empty service, and the names of its "
+         "`users`; `none` has "
+         "only an empty service. `source` is as in GET /sites",
      .example = "$URL/nginx/sites",
      .response =
          "{\"sites\": [{\"site\": \"shop.corp.internal\", \"service\": \"shop\", "

@@ -35,9 +35,9 @@ static void check_login_locations(struct hm_doctor *doctor)
     }
 }
 
-static void note_hidden_sites(struct hm_doctor *doctor)
+static void note_warnings(struct hm_doctor *doctor, const char *role, uint32_t number)
 {
-    struct hm_bytes lines = query_role(doctor, HM_NGINX_ROLE, HM_HIDDEN_SITES_REQUEST);
+    struct hm_bytes lines = query_role(doctor, role, number);
     for (struct hm_bytes line; hm_text_line(&lines, &line);) {
         hm_doctor_note(doctor, "%.*s", HM_TEXT(line));
     }
@@ -79,7 +79,8 @@ static void note_local_logins(struct hm_doctor *doctor, const struct hm_nginx_di
 void hm_check_nginx_logins(struct hm_doctor *doctor)
 {
     check_login_locations(doctor);
-    note_hidden_sites(doctor);
+    note_warnings(doctor, HM_NGINX_ROLE, HM_HIDDEN_SITES_REQUEST);
+    note_warnings(doctor, "control", HM_UNENCRYPTED_PASSWORDS_REQUEST);
     struct hm_nginx_install nginx;
     HM_LOCAL(hm_nginx_config, config);
     if (hm_nginx_find(&nginx) && nginx.is_member) {

@@ -21,13 +21,14 @@ const struct hm_command hm_command_control = {
 };
 
 static const struct hm_command *const commands[] = {&hm_command_control, &hm_command_upgrade, NULL};
-static const struct hm_cli_command *const top_level[] = {
-    &hm_command_split, &hm_command_pause, &hm_command_resume, &hm_command_traffic, NULL};
+static const struct hm_cli_command *const top_level[] = {&hm_command_password, &hm_command_split,
+                                                         &hm_command_pause,    &hm_command_resume,
+                                                         &hm_command_traffic,  NULL};
 
 const struct hm_commands hm_control_commands = {
     .abi = HM_ABI,
     .name = "site",
-    .help = "declare the routes and allowlists of sites in a file",
+    .help = "declare sites' routes, allowlists and logins",
     .doc = "Manage declared sites, whose rules do not depend on the instances that are running.",
     .list = hm_site_commands,
     .top_level = top_level,

@@ -20,6 +20,7 @@
 #include "modules/sites/confirmed_changes.h"
 #include "modules/sites/declared/announcement_review.h"
 #include "modules/sites/declared/login_support.h"
+#include "modules/sites/declared/password_review.h"
 #include "modules/sites/declared/site_listing.h"
 #include "modules/sites/declared/site_requests.h"
 #include "modules/sites/declared/site_review.h"
@@ -62,6 +63,7 @@ static const struct hm_request_type request_types[] = {
     {HM_INHERITED_ROUTES_REQUEST, "list inherited routes", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_REPLACEMENT_REVIEW_REQUEST, "review replacement", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_LOGIN_LOCATIONS_REQUEST, "review login locations", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_UNENCRYPTED_PASSWORDS_REQUEST, "review passwords", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_BROKEN_ROUTES_REQUEST, "list broken routes", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SETTING_REVIEW_REQUEST, "review settings", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     /* The handler applies HM_ACCESS_COMMAND, and also admits the role http. */
@@ -120,6 +122,7 @@ static const struct state_request {
     {HM_ROUTES_TO_SERVICES_REQUEST, hm_route_listing_on_request},
     {HM_SHARED_PORTS_REQUEST, hm_shared_ports_on_request},
     {HM_LOGIN_LOCATIONS_REQUEST, hm_login_support_on_request},
+    {HM_UNENCRYPTED_PASSWORDS_REQUEST, hm_password_review_on_request},
     {HM_ANNOUNCEMENT_REVIEW_REQUEST, hm_announcement_review_on_request},
     {HM_INHERITED_ROUTES_REQUEST, hm_announcement_review_on_request},
     {HM_REPLACEMENT_REVIEW_REQUEST, hm_announcement_review_on_request},

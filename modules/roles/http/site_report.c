@@ -56,9 +56,9 @@ static void add_uses(struct hm_site_report *report, const struct hm_listed_site 
             add_use(report, &rules, &route->service);
         }
     }
-    const struct hm_site_login *login;
-    for (size_t cursor = 0; (login = hm_site_next_login(&rules.site, &cursor));) {
-        add_use(report, &rules, &login->service);
+    const struct hm_name *service;
+    for (size_t cursor = 0; (service = hm_site_next_login_service(&rules.site, &cursor));) {
+        add_use(report, &rules, service);
     }
 }
 
@@ -200,12 +200,13 @@ static struct state judge_backend(const struct hm_site_report *report,
     if (pause) {
         return judge_pause(pause, "the service is in maintenance");
     }
-    pause = login ? hm_paused_services_find(report->pauses, &login->service) : nullptr;
+    const bool has_login_service = hm_site_login_kind(login) == HM_LOGIN_SERVICE;
+    pause = has_login_service ? hm_paused_services_find(report->pauses, &login->service) : nullptr;
     if (pause) {
         return judge_pause(pause, "the login service is in maintenance");
     }
     const struct state state = judge_service(report, rules, service);
-    if (!login || !report->has_instances || state.severity == HM_SEVERITY_CRITICAL) {
+    if (!has_login_service || !report->has_instances || state.severity == HM_SEVERITY_CRITICAL) {
         return state;
     }
     const struct hm_availability result =
@@ -283,6 +284,12 @@ static json_t *describe_path(const struct hm_site_report *report, const struct h
                         route && route->strip, "redirect", hm_json_text(target), "clients",
                         hm_site_allow_to_json(hm_buf_view(&clients)), "login",
                         login ? login->service.text : ""));
+    json_t *users = json_array();
+    struct hm_bytes rest = login ? login->users : (struct hm_bytes){};
+    for (struct hm_site_user user; hm_site_text_next_entry(&rest, &user.name, &user.digest);) {
+        json_array_append_new(users, hm_json_text(user.name));
+    }
+    json_object_set_new(json, "users", users);
     return json;
 }
 

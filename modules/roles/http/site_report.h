@@ -36,8 +36,8 @@ void hm_site_report_add_page(struct hm_site_report *report, const struct hm_inst
 void hm_site_report_add_survey(struct hm_site_report *report, struct hm_cluster_survey *survey,
                                uint64_t now_ms);
 /* Returns a new object with the `severity`, `state`, `certificate` and `guard_warning` of a site at
- * `now_ms` (Unix time), and with `paths`, which has the service, clients, login and state of "/"
- * and of each route or guard. */
+ * `now_ms` (Unix time), and with `paths`, which has the service, clients, login, users and state of
+ * "/" and of each route or guard. */
 json_t *hm_site_report_describe(const struct hm_site_report *report,
                                 const struct hm_listed_site *entry, uint64_t now_ms);
 /* Also accepts a zeroed struct. */

@@ -27,13 +27,10 @@ static bool add_route(const struct hm_module_ctx *ctx, struct hm_bytes name,
             return true;
         }
     }
-    const struct hm_site_login *login;
-    for (size_t cursor = 0; (login = hm_site_next_login(&declared.site, &cursor));) {
-        if (hm_name_equal(&login->service, target)) {
-            hm_buf_printf(out, "%.*s %s " HM_DECLARED_ROUTE_UNAVAILABLE " login=%s\n",
-                          HM_TEXT(name), owner.text, target->text);
-            return true;
-        }
+    if (hm_site_has_login_service(&declared.site, target)) {
+        hm_buf_printf(out, "%.*s %s " HM_DECLARED_ROUTE_UNAVAILABLE " login=%s\n", HM_TEXT(name),
+                      owner.text, target->text);
+        return true;
     }
     return false;
 }

@@ -156,9 +156,10 @@ static void add_subject(struct hm_compared_sites *sites, struct hm_bytes name)
                 add_use(sites, subject, &rules->site.routes[i].service);
             }
         }
-        const struct hm_site_login *login;
-        for (size_t cursor = 0; rules && (login = hm_site_next_login(&rules->site, &cursor));) {
-            add_use(sites, subject, &login->service);
+        const struct hm_name *service;
+        for (size_t cursor = 0;
+             rules && (service = hm_site_next_login_service(&rules->site, &cursor));) {
+            add_use(sites, subject, service);
         }
     }
 }
@@ -445,7 +446,7 @@ enum hm_readiness hm_compared_sites_rate_login(struct hm_compared_sites *sites,
                                                const struct hm_site_location *location)
 {
     const struct hm_site_login *login = location->path.audience.login;
-    if (!login) {
+    if (hm_site_login_kind(login) != HM_LOGIN_SERVICE) {
         return HM_READINESS_SERVING;
     }
     const struct hm_compared_service *service =

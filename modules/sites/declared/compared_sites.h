@@ -108,7 +108,7 @@ bool hm_instance_group_serves(const struct hm_instance_group *group,
                               const struct hm_compared_name *name, enum hm_compared_side side);
 
 /* Returns the readiness of the login service of a location, which belongs to a subject. A location
- * without a login has HM_READINESS_SERVING. */
+ * without a login service has HM_READINESS_SERVING. */
 enum hm_readiness hm_compared_sites_rate_login(struct hm_compared_sites *sites,
                                                enum hm_compared_side side,
                                                const struct hm_site_location *location);

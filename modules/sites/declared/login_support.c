@@ -77,13 +77,13 @@ void hm_login_support_review(const struct hm_module_ctx *ctx, const struct hm_si
     struct hm_bytes first = {0};
     HM_EACH(batch->names, batch->name_count, planned) {
         const struct hm_site_declaration *site = &planned->after.site;
-        if (planned->after.target.size || !hm_site_has_login(site)) {
+        if (planned->after.target.size || !hm_site_has_login_kind(site, HM_LOGIN_SERVICE)) {
             continue;
         }
         HM_LOCAL(hm_arena, arena);
         struct hm_declared_name old = {0};
         (void)hm_declared_name_find(hm_module_records(ctx), planned->name, &arena, &old);
-        if (first.size == 0 && !hm_site_has_login(&old.site)) {
+        if (first.size == 0 && !hm_site_has_login_kind(&old.site, HM_LOGIN_SERVICE)) {
             first = planned->name;
         }
         struct hm_bytes page = find_sign_in_loop(site);

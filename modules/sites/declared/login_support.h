@@ -7,9 +7,9 @@
 
 #include <jansson.h>
 
-/* For the sites of an accepted batch that get their first login, appends to the JSON arrays of a
- * review: an effect that requires --force if a live nginx cannot check logins, and a warning about
- * the upstreams that close. */
+/* For the sites of an accepted batch that get their first login service, appends to the JSON arrays
+ * of a review: an effect that requires --force if a live nginx cannot check logins, and a warning
+ * about the upstreams that close. */
 void hm_login_support_review(const struct hm_module_ctx *ctx, const struct hm_site_batch *batch,
                              json_t *effects, json_t *warnings);
 /* Replies to HM_LOGIN_LOCATIONS_REQUEST (core/wire/setting_review.h). The node must have the

@@ -235,7 +235,7 @@ static const struct hm_site_location *search_page(struct pages *pages, const str
     hm_buf_printf(&key, "%d %u %d %d %.*s ", search->side, search->restrictions,
                   search->wants_diverted, search->shares_sign_in,
                   HM_TEXT(subject->path.backend_path));
-    hm_audience_describe(&subject->path.audience, &key);
+    hm_audience_write_key(&subject->path.audience, &key);
     struct hm_site_location *witness = hm_text_map_find(&pages->searches, hm_buf_view(&key));
     if (!witness) {
         witness = hm_arena_alloc(arena_of(pages), 1, sizeof *witness);

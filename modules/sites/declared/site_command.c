@@ -264,6 +264,21 @@ static int run_export(struct hm_cli *cli)
     return EXIT_OK;
 }
 
+/* `login` may be NULL. No service name has a space. */
+static void add_login_cell(struct hm_cli *cli, const struct hm_site_login *login)
+{
+    if (hm_site_login_kind(login) != HM_LOGIN_USERS) {
+        hm_cli_cell(cli, "%s", login ? login->service.text : "-");
+        return;
+    }
+    struct hm_bytes rest = login->users;
+    size_t count = 0;
+    for (struct hm_site_user user; hm_site_text_next_entry(&rest, &user.name, &user.digest);) {
+        count++;
+    }
+    hm_cli_cell(cli, "%zu user%s", count, count == 1 ? "" : "s");
+}
+
 /* Adds the login that nginx requires, and the other keys that the site or the route states. */
 static void add_option_cells(struct hm_cli *cli, const struct hm_name_rules *rules,
                              const struct hm_declared_route *route)
@@ -272,7 +287,7 @@ static void add_option_cells(struct hm_cli *cli, const struct hm_name_rules *rul
     const struct hm_site_login *login =
         hm_site_find_login(&rules->site, route ? route->prefix : hm_bytes_of_text("/")).login;
     const struct hm_site_options *stated = route ? &route->options : &rules->site.options;
-    hm_cli_cell(cli, "%s", login ? login->service.text : "-");
+    add_login_cell(cli, login);
     hm_site_options_summarize(stated, ", ", &text);
     hm_cli_cell(cli, "%s", text.size ? hm_buf_text(&text) + strlen(", ") : "-");
 }

@@ -203,6 +203,23 @@ static bool has_same_backend(const struct hm_site_location *a, const struct hm_s
     return hm_site_paths_share_page(&a->path, &b->path) && a->instances.count == b->instances.count;
 }
 
+/* Returns true if a list of users has only lost users, or has new passwords. */
+static bool keeps_users(struct hm_compared_sites *sites, const struct hm_audience *before,
+                        const struct hm_audience *after)
+{
+    if (hm_site_login_kind(before->login) != HM_LOGIN_USERS ||
+        hm_site_login_kind(after->login) != HM_LOGIN_USERS) {
+        return false;
+    }
+    struct hm_bytes rest = after->login->users;
+    for (struct hm_site_user user; hm_site_text_next_entry(&rest, &user.name, &user.digest);) {
+        if (hm_site_login_find_digest(before->login, user.name).size == 0) {
+            return false;
+        }
+    }
+    return hm_audience_includes_by(&sites->lists, before, after, HM_RESTRICTION_ALLOW);
+}
+
 static void compare_path(struct hm_compared_sites *sites, const struct hm_compared_name *name,
                          struct hm_bytes path, struct hm_text_map *opened)
 {
@@ -221,6 +238,7 @@ static void compare_path(struct hm_compared_sites *sites, const struct hm_compar
         (void)hm_compared_sites_report(sites, HM_SITE_EFFECT_CHANGED, name, path);
     }
     if (opens && !is_redirect(after.rules) &&
+        !keeps_users(sites, &before.path.audience, &after.path.audience) &&
         hm_path_set_add(opened, name, path, &sites->effects->arena)) {
         (void)hm_compared_sites_report(sites, HM_SITE_EFFECT_OPENED, name, path);
     }

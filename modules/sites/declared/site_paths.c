@@ -50,6 +50,14 @@ void hm_audience_describe(const struct hm_audience *audience, struct hm_buf *out
     }
 }
 
+void hm_audience_write_key(const struct hm_audience *audience, struct hm_buf *out)
+{
+    hm_audience_describe(audience, out);
+    if (hm_site_login_kind(audience->login) == HM_LOGIN_USERS) {
+        hm_buf_printf(out, " %.*s", HM_TEXT(audience->login->users));
+    }
+}
+
 static struct hm_bytes find_allow(struct hm_allowlist_operations *lists,
                                   const struct hm_site_declaration *site, struct hm_bytes path)
 {

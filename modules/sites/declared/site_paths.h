@@ -30,8 +30,10 @@ bool hm_audience_includes_by(struct hm_allowlist_operations *lists,
  * `other`. Removes nothing if `audience` requires a login that `other` lacks. */
 void hm_audience_cover(struct hm_allowlist_operations *lists, const struct hm_audience *audience,
                        const struct hm_audience *other, struct hm_bytes *uncovered);
-/* Appends a text such as "allow private". Audiences with the same text are equal. */
+/* Appends a text such as "allow private". */
 void hm_audience_describe(const struct hm_audience *audience, struct hm_buf *out);
+/* Appends a text that only equal audiences share. */
+void hm_audience_write_key(const struct hm_audience *audience, struct hm_buf *out);
 
 /* The fate of the requests for a path. The struct points into the path and the declaration. */
 struct hm_site_path {

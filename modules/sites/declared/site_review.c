@@ -11,6 +11,7 @@
 #include "modules/sites/declared/effect_text.h"
 #include "modules/sites/declared/guard_review.h"
 #include "modules/sites/declared/login_support.h"
+#include "modules/sites/declared/password_review.h"
 #include "modules/sites/declared/site_requests.h"
 #include "modules/sites/declared/upstream_review.h"
 #include "modules/sites/files/guard_support.h"
@@ -253,6 +254,7 @@ static void compare_records(const struct hm_module_ctx *ctx, const struct hm_rec
     json_auto_t *warnings = json_array();
     warn_of_added_instances(&effects, warnings);
     hm_login_support_review(ctx, &preview->batch, list, warnings);
+    hm_password_review_warn(hm_module_records(ctx), &preview->batch, warnings);
     hm_guard_review(before, preview, list);
     hm_upstream_review(&view, preview, list);
     warn_of_unenforced_guards(&view, preview, warnings);

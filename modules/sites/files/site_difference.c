@@ -73,6 +73,44 @@ static void list_extra_rules(json_t *rules, const json_t *other, char sign, json
     }
 }
 
+/* ---- users ---- */
+
+/* Returns the login that the route with this prefix states, or the site for "/". `site` may be
+ * NULL. */
+static struct hm_site_login find_stated_login(const struct hm_site_declaration *site,
+                                              struct hm_bytes prefix)
+{
+    if (site && hm_text_is(prefix, "/")) {
+        return site->options.login;
+    }
+    const struct hm_declared_route *route =
+        site ? HM_FIND(site->routes, site->routes_count, one, hm_bytes_equal(one->prefix, prefix))
+             : NULL;
+    return route ? route->options.login : (struct hm_site_login){};
+}
+
+/* Lists the users that `other` lacks. With the sign '+', also lists the new passwords. */
+static void list_extra_users(const struct hm_site_declaration *site,
+                             const struct hm_site_declaration *other, char sign, json_t *lines)
+{
+    for (size_t i = 0; site && i <= site->routes_count; i++) {
+        const struct hm_bytes prefix = i ? site->routes[i - 1].prefix : hm_bytes_of_text("/");
+        struct hm_bytes rest =
+            i ? site->routes[i - 1].options.login.users : site->options.login.users;
+        for (struct hm_site_user user; hm_site_text_next_entry(&rest, &user.name, &user.digest);) {
+            const struct hm_site_login login = find_stated_login(other, prefix);
+            const struct hm_bytes digest = hm_site_login_find_digest(&login, user.name);
+            if (digest.size == 0) {
+                json_array_append_new(lines, json_sprintf("%c user %.*s of %.*s", sign,
+                                                          HM_TEXT(user.name), HM_TEXT(prefix)));
+            } else if (sign == '+' && !hm_bytes_equal(digest, user.digest)) {
+                json_array_append_new(lines, json_sprintf("~ user %.*s of %.*s: new password",
+                                                          HM_TEXT(user.name), HM_TEXT(prefix)));
+            }
+        }
+    }
+}
+
 json_t *hm_site_list_differences(const struct hm_site_declaration *before,
                                  const struct hm_site_declaration *after)
 {
@@ -80,6 +118,8 @@ json_t *hm_site_list_differences(const struct hm_site_declaration *before,
     json_auto_t *new_rules = collect_rules(after);
     json_t *lines = json_array();
     list_extra_rules(old_rules, new_rules, '-', lines);
+    list_extra_users(before, after, '-', lines);
     list_extra_rules(new_rules, old_rules, '+', lines);
+    list_extra_users(after, before, '+', lines);
     return lines;
 }

@@ -4,6 +4,7 @@
 #include "modules/sites/files/site_file.h"
 
 /* Returns a new array with a line "- RULE" for each rule that only `before` has, and "+ RULE" for
- * each rule that only `after` has. Either site may be NULL. */
+ * each rule that only `after` has. A user of a login is such a rule, and a new password has a line
+ * that begins with "~". Either site may be NULL. */
 json_t *hm_site_list_differences(const struct hm_site_declaration *before,
                                  const struct hm_site_declaration *after);

@@ -180,3 +180,38 @@ TEST(a_login_without_an_instance_takes_its_site_down, set_up, tear_down)
     ASSERT_CHANGE(SHOP_WITH("login: {service: portal, path: /check}"), "outage shop/");
     assert_message("its login needs an instance of portal");
 }
+
+#define ALICE           "alice: pw1-0123456789abcdef0123456789abcdef"
+#define NEW_ALICE       "alice: pw1-ffffffffffffffffffffffffffffffff"
+#define BOB             "bob: pw1-00000000000000000000000000000000"
+#define LOGIN_OF(users) "login: {users: {" users "}}"
+#define ALIASED_ADMIN(login)                                                     \
+    "routes: [{prefix: /admin, " login "}, {prefix: /admin/slow, timeout: 5s}, " \
+    "{prefix: /v1, service: shop, strip: true}]"
+
+TEST(a_list_of_users_changes_without_force_and_needs_no_login_service, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(SHOP_WITH(ALIASED_ADMIN(LOGIN_OF(ALICE))), "");
+    ASSERT_CHANGE(SHOP_WITH(ALIASED_ADMIN(LOGIN_OF(ALICE ", " BOB))),
+                  "opened shop/admin, opened shop/admin/slow, opened shop/v1/admin");
+    ASSERT_CHANGE(SHOP_WITH(ALIASED_ADMIN(LOGIN_OF(NEW_ALICE))), "");
+}
+
+TEST(only_login_none_removes_passwords_without_force, set_up, tear_down)
+{
+    declare_shop_with(LOGIN_OF(ALICE));
+    ASSERT_CHANGE(SHOP_WITH(""), "side_effect shop/");
+    assert_message("To keep the restriction, state `" LOGIN_OF(ALICE) "`");
+    ASSERT_CHANGE(SHOP_WITH(LOGIN_OF(ALICE)), "");
+    ASSERT_CHANGE(SITE("beta", "shop", "any", ""), "side_effect beta/");
+}
+
+TEST(a_removed_route_does_not_fall_to_other_users_without_force, set_up, tear_down)
+{
+    declare_shop_with(LOGIN_OF(NEW_ALICE) ", routes: [{prefix: /admin, " LOGIN_OF(ALICE) "}]");
+    ASSERT_CHANGE(SHOP_WITH(LOGIN_OF(NEW_ALICE)), "side_effect shop/admin");
+    ASSERT_CHANGE(SHOP_WITH(LOGIN_OF(ALICE) ", routes: [{prefix: /admin, " LOGIN_OF(ALICE) "}]"),
+                  "");
+    ASSERT_CHANGE(SHOP_WITH(LOGIN_OF(ALICE)), "");
+}

@@ -4,6 +4,7 @@
 #include "tests/unit/test.h"
 
 #define SHOP_WITH(more) "{name: 'shop.example', service: shop, allow: any, " more "}, "
+#define DIGEST          "pw1-0123456789abcdef0123456789abcdef"
 #define LOGIN           "login: {service: sso, path: /check}"
 
 /* ---- keys ---- */
@@ -16,6 +17,13 @@ TEST(an_invalid_option_is_reported_with_its_line)
     } rows[] = {
         {"login: sso", "use none, or a map with the keys service, path"},
         {"login: {service: sso}", "path"},
+        {"login: {users: {}}", "hivemind password"},
+        {"login: {users: [alice]}", "hivemind password"},
+        {"login: {users: {alice: }}", "hivemind password"},
+        {"login: {users: {alice: secret}}", "hivemind password"},
+        {"login: {users: {a b: " DIGEST "}}", "a user name has"},
+        {"login: {users: {a: " DIGEST "}, service: sso, path: /a}", "mutually exclusive"},
+        {"login: {users: {a: " DIGEST "}, sign_in: /a}", "no other keys"},
         {"login: {service: sso, path: check}", "must be a path"},
         {"login: {service: sso, path: '/a b'}", "must be a path"},
         {"login: {service: sso, path: /a%20b}", "percent-encoded"},
@@ -68,6 +76,10 @@ TEST(every_key_distinguishes_two_declarations)
         "login: none",
         LOGIN,
         "login: {service: other, path: /check}",
+        "login: {users: {a: " DIGEST "}}",
+        "login: {users: {b: " DIGEST "}}",
+        "login: {users: {a: pw1-00000000000000000000000000000000}}",
+        "login: {users: {'null': " DIGEST ", '@a': " DIGEST "}}",
         "login: {service: sso, path: /other}",
         "login: {service: sso, path: /check, sign_in: /in}",
         "response_headers: {A: b}",

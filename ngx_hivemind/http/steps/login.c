@@ -7,6 +7,7 @@
 #include "ngx_hivemind/http/identity_headers.h"
 #include "ngx_hivemind/http/login_check.h"
 #include "ngx_hivemind/http/outcome.h"
+#include "ngx_hivemind/http/password_check.h"
 #include "ngx_hivemind/http/reasons.h"
 #include "ngx_hivemind/http/steps/redirect.h"
 #include "ngx_hivemind/http/steps/shared_caches.h"
@@ -206,6 +207,39 @@ static ngx_int_t apply_answer(ngx_http_request_t *r,
     return report_failure(r, check);
 }
 
+/* ---- passwords ---- */
+
+static ngx_int_t ask_for_password(ngx_http_request_t *r, const struct hm_site *site,
+                                  const struct hm_site_login *login, bool is_by_suffix)
+{
+    if (is_by_suffix) {
+        ngx_http_hivemind_report_login_suffix(r, site);
+    }
+    ngx_int_t status = ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_REQUIRED);
+    return ngx_http_hivemind_add_challenge(r, &site->declaration, login)
+               ? status
+               : NGX_HTTP_INTERNAL_SERVER_ERROR;
+}
+
+/* Records the verdict as a check. Returns NGX_OK, or the status for the client. */
+static ngx_int_t check_password(ngx_http_request_t *r, const struct hm_site *site,
+                                const struct hm_site_login *login, bool is_by_suffix,
+                                const struct ngx_http_hivemind_credentials *credentials)
+{
+    struct ngx_http_hivemind_login_check *check = ngx_http_hivemind_add_login_check(r, site, login);
+    if (check == NULL) {
+        return NGX_HTTP_INTERNAL_SERVER_ERROR;
+    }
+    const struct hm_bytes name = {credentials->name, credentials->name_size};
+    if (!ngx_http_hivemind_is_listed_user(credentials, login)) {
+        check->status = ask_for_password(r, site, login, is_by_suffix);
+    } else if (ngx_http_hivemind_set_user(r, name) && ngx_http_hivemind_note_passed_login(r)) {
+        check->status = NGX_OK;
+        check->stage = NGX_HIVEMIND_CHECK_ADMITTED;
+    }
+    return check->status;
+}
+
 /* ---- the redirect to HTTPS ---- */
 
 /* Returns true if a browser without credentials opens a page. Reads the request line, because
@@ -275,7 +309,10 @@ bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struc
                    ? ngx_http_hivemind_refuse(r, NGX_HIVEMIND_LOGIN_DENIED)
                    : NGX_OK;
     }
-    if (!ngx_http_hivemind_has_trusted_headers(r) && !ngx_http_hivemind_set_identity(r, NULL)) {
+    const struct ngx_http_hivemind_credentials credentials =
+        ngx_http_hivemind_read_credentials(r, &site->declaration);
+    if (!ngx_http_hivemind_has_trusted_headers(r) &&
+        !ngx_http_hivemind_remove_identity(r, credentials.has_site_password)) {
         return NGX_HTTP_INTERNAL_SERVER_ERROR;
     }
     if (check && check->stage == NGX_HIVEMIND_CHECK_RUNNING) {
@@ -304,9 +341,17 @@ bool ngx_http_hivemind_has_passed_login(const ngx_http_request_t *r, const struc
     }
     ngx_http_hivemind_bypass_cache(r);
     /* `error_page` repeats the phase, but gives a refused client no second check. */
-    return check && check->stage == NGX_HIVEMIND_CHECK_REFUSED
-               ? check->status
-               : ngx_http_hivemind_begin_login_check(r, site, login);
+    if (check && check->stage == NGX_HIVEMIND_CHECK_REFUSED) {
+        return check->status;
+    }
+    while (hm_site_login_kind(login) == HM_LOGIN_USERS) {
+        ngx_int_t status = check_password(r, site, login, logins.is_by_suffix, &credentials);
+        if (status != NGX_OK) {
+            return status;
+        }
+        login = find_open_login(ngx_http_hivemind_find_login_check(r), site, logins);
+    }
+    return login ? ngx_http_hivemind_begin_login_check(r, site, login) : NGX_OK;
 }
 
 ngx_int_t ngx_http_hivemind_require_login(struct ngx_http_hivemind_site_request *request)

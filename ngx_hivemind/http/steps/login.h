@@ -1,5 +1,5 @@
-/* The key `login`: forward authentication. Starts a check (login_check.h), and applies its verdict.
- * docs/internals/declared-sites.md explains why no failure admits a client. */
+/* The key `login`: passwords and forward authentication. Starts a check (login_check.h), and
+ * applies its verdict. docs/internals/declared-sites.md explains why no failure admits a client. */
 #pragma once
 
 #include "ngx_hivemind/http/site_request.h"

@@ -58,7 +58,8 @@ static ngx_int_t refuse_request(ngx_http_request_t *r, const struct hm_pause *pa
     }
     const struct hm_site_login *logins[] = {request->logins.original, request->logins.current};
     HM_EACH(logins, HM_COUNT(logins), login) {
-        if (*login && refuses_client(r, &(*login)->service, &pause)) {
+        if (hm_site_login_kind(*login) == HM_LOGIN_SERVICE &&
+            refuses_client(r, &(*login)->service, &pause)) {
             return refuse_request(r, &pause);
         }
     }

@@ -31,7 +31,8 @@ uses_run_directory = pytest.mark.exclusive if requirements.unavailable_reason("m
 
 # Every group of commands, by the words that lead to it, and what is in it.
 GROUPS = {
-    (): ["init", "join", "token", "announce", "withdraw", "site", "https", "dns", "split", "pause", "resume", "drain", "undrain", "status", "doctor", "services",
+    (): ["init", "join", "token", "announce", "withdraw", "site", "password", "https", "dns", "split", "pause", "resume", "drain", "undrain",
+         "status", "doctor", "services",
          "members", "traffic", "events", "metrics", "role", "upgrade", "backup", "restore", "control", "leave", "forget", "allow", "revoke",
          "keygen", "rotate-keys", "run", "check-config", "dev", "emit", "log", "schema", "protocol", "version", "dc", "http", "names",
          "store", "vip"],

@@ -74,7 +74,7 @@ def test_documented_limits_match_the_source():
         for path in [*(ROOT / folder).rglob("*.[ch]"), *(ROOT / folder).rglob("*.def")]:
             text = re.sub(r"/\*.*?\*/|\\\n", "", path.read_text(), flags=re.S)
             defined.update(re.findall(r"^#define +(\w+_MAX|\w+_WINDOW) +(.+)", text, re.M))
-            defined.update(re.findall(r"^constexpr \w+ (\w+_MAX) = (.+);", text, re.M))
+            defined.update(re.findall(r"^(?:static )?constexpr \w+ (\w+_MAX) = (.+);", text, re.M))
     readmes = [folder / "README.md" for folder in find_modules().values()]
     pages = "".join(path.read_text() for path in [ROOT / "docs/reference/limits.md", *readmes])
     units = {"": 1, " KiB": 1 << 10, " MiB": 1 << 20}

@@ -165,7 +165,7 @@ class Committed:
 
     def update_deployed(self):
         self.deployed |= {instance.service for instance in self.all_instances()} | self.lost.keys()
-        self.deployed &= {service for site in self.declared.values() for service in (site.service, *[LOGIN_SERVICE] * site.has_login)}
+        self.deployed &= {service for site in self.declared.values() for service in (site.service, *[LOGIN_SERVICE] * site.has_login_service)}
 
     # ---- drains and alerts ----
 

@@ -1,6 +1,7 @@
 """The applications behind nginx and the clients in front of it. A step sends hundreds of requests, so both sides keep
 their connections open, and parse only the HTTP that they need."""
 
+import base64
 import contextlib
 import functools
 import socket
@@ -10,7 +11,7 @@ import threading
 import typing
 
 from cluster import DEADLINE_S
-from model_names import BROKEN_PAGE, CLIENTS, FORGED_USER, SIGN_IN_URL, login_answer
+from model_names import BROKEN_PAGE, CLIENTS, FORGED_USER, PASSWORDS, SIGN_IN_URL, login_answer
 from nginx import CERTIFICATE
 
 TLS_HANDSHAKE = b"\x16"
@@ -142,6 +143,8 @@ class Clients:
         headers = {"Host": request.domain, "Cookie": cookie, "X-Preview": request.preview,
                    "User-Agent": request.client, "Remote-User": FORGED_USER, "Content-Length": request.body_bytes,
                    "X-Forwarded-For": ",".join(forwarded_for), "X-Forwarded-Host": request.forwarded_host}
+        if request.client in PASSWORDS:
+            headers["Authorization"] = "Basic " + base64.b64encode(f"office:{PASSWORDS[request.client]}".encode()).decode()
         lines = [f"{request.method} {request.path} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items() if value), "",
                  "x" * request.body_bytes]
         stream.write("\r\n".join(lines).encode())

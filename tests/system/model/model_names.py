@@ -29,7 +29,11 @@ PATHS = ("/", "/admin/users", *ROUTED_PATHS)
 OFFICE, GUEST, INTERNET = "127.0.0.21", "127.0.0.22", "203.0.113.9"
 # The source address of each client's connection, followed by its X-Forwarded-For header.
 CLIENTS = {"office": (OFFICE,), "guest": (GUEST,), "visitor": (OFFICE, INTERNET)}
-LOGINS = {"members": ("office", "visitor"), "operators": ("visitor",)}  # the clients that each login admits; the guest has no session
+# The clients that each login admits. The guest has no session.
+LOGINS = {"members": ("office", "visitor"), "operators": ("visitor",), "passwords": ("office",)}
+PASSWORD_LOGIN = "passwords"  # has `users`; the login service checks the other logins
+PASSWORDS = {"office": "k3vq-9xmd-2hta-wn7c-p4re", "guest": "wrong"}
+USERS = {"office": "pw1-1fc22bf0d2250fa1eadbeb9dff009617"}
 # The login `operators` answers the guest's requests for these paths with other statuses than 401. Every answer has a redirect and a body.
 GUEST_ANSWERS = {"/": 307, "/admin": 303, "/admin/users": 307, "/admin/help": 302, "/administrator": 404, "/ADMIN/users": 301}
 SIGN_IN_URL = "https://id.example/"

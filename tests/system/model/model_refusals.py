@@ -3,7 +3,7 @@
 import typing
 
 from model_balancing import Pool
-from model_names import DOMAINS, GUEST, INTERNET, LOGIN_SERVICE, OFFICE, WILDCARD, domain_of, matching_sites
+from model_names import DOMAINS, GUEST, INTERNET, LOGIN_SERVICE, OFFICE, PASSWORD_LOGIN, WILDCARD, domain_of, matching_sites
 from model_reports import cause_of, list_routes, losses
 from model_routing import (Router, backend_path, canonical_spelling, find_entry, find_option, find_redirect, find_route, find_service,
                            find_guards, guarding_routes, has_prefix, is_closed_by_guards, is_on_allowlists, needed_logins, route_allowlists)
@@ -86,8 +86,8 @@ def list_entries(state, needs_login_service, ignored=()):
         entries[site, ""] = list_instances(service, state.committed.redirect_target(site) or site)
         entries.update({(site, route.prefix): list_instances(find_service(rules, route.prefix), site) for route in rules.routes})
         if needs_login_service and not list_instances(LOGIN_SERVICE, site):
-            entries.update({(site, entry.prefix): [] for entry in rules.entries if needed_logins(rules, entry.prefix)})
-        if not needs_login_service and rules.has_login:
+            entries.update({(site, entry.prefix): [] for entry in rules.entries if needed_logins(rules, entry.prefix) - {PASSWORD_LOGIN}})
+        if not needs_login_service and rules.has_login_service:
             entries[site, LOGIN_SERVICE] = list_instances(LOGIN_SERVICE, site)
     return entries
 
@@ -258,7 +258,7 @@ class Comparison:
         """Whether a sign-in route lifts only allowlists that other sign-in routes inherit from their sites."""
         def is_sign_in(rules, path):
             route = find_route(rules.routes, path)
-            return rules.has_login and route and route.target == LOGIN_SERVICE and not route.strip
+            return rules.has_login_service and route and route.target == LOGIN_SERVICE and not route.strip
 
         def is_inherited(domain, path):
             rules = self.before.committed.rules_of(Router(self.before).site_of(domain))

@@ -2,7 +2,7 @@
 
 from model_balancing import Pool, working_instances
 from model_names import LOGIN_SERVICE, SERVICES, SUBDOMAIN, WILDCARD
-from model_rules import Route, login_of
+from model_rules import Route, needs_login_service
 
 WORKING = {"healthy", "suspect"}
 INTENDED_CAUSES = ("site_unlisted", "drained")  # a site that is unavailable for these causes raises no alert
@@ -25,8 +25,8 @@ def list_routes(state):
     routes = set()
     for site in set(state.committed.declared.values()):
         uses = {Route(route.prefix, route.target) for route in site.routes if route.target not in ("", site.service)}
-        uses |= {Route(entry.prefix, LOGIN_SERVICE) for entry in site.entries if login_of(entry)}
-        routes |= {(site.name, route) for route in uses if not (login_of(site) and route.target == LOGIN_SERVICE and route.prefix)}
+        uses |= {Route(entry.prefix, LOGIN_SERVICE) for entry in site.entries if needs_login_service(entry)}
+        routes |= {(site.name, route) for route in uses if not (needs_login_service(site) and route.target == LOGIN_SERVICE and route.prefix)}
     return sorted(routes)
 
 

@@ -6,7 +6,7 @@ import posixpath
 import typing
 
 from model_balancing import Pool
-from model_names import CLIENTS, LOGIN_SERVICE, SIGN_IN_URL, login_answer, matching_sites
+from model_names import CLIENTS, LOGIN_SERVICE, LOGINS, PASSWORD_LOGIN, SIGN_IN_URL, login_answer, matching_sites
 from model_rules import NOBODY, PUBLIC, get_option, login_of
 
 PRIVATE_NETWORKS = (ipaddress.ip_network("127.0.0.0/8"), ipaddress.ip_network("10.0.0.0/8"))  # those that the test uses
@@ -261,6 +261,8 @@ class Router:
         return self.apply_login(request, site, *logins, expectation) if logins else expectation
 
     def apply_login(self, request, site, login, expectation):
+        if login == PASSWORD_LOGIN:
+            return expectation if request.client in LOGINS[login] else Expectation({401})
         answer = login_answer(login, request.client, request.path)
         if answer != 200:
             expectation = Expectation({CLIENT_STATUSES.get(answer, 502)}, location=SIGN_IN_URL)

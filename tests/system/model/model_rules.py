@@ -2,12 +2,12 @@
 
 import typing
 
-from model_names import LOGIN_SERVICE
+from model_names import LOGIN_SERVICE, PASSWORD_LOGIN
 
 # An allowlist is a tuple of addresses and "private".
 PUBLIC, NOBODY = (), ("none",)
 # The values of each option. A login is a name in LOGINS, and a header is the value of X-Frame-Options.
-OPTIONS = {"login": ("members", "operators", "none"), "header": ("DENY", "SAMEORIGIN", ""), "max_body_size": ("1K", "0"),
+OPTIONS = {"login": ("members", "operators", PASSWORD_LOGIN, "none"), "header": ("DENY", "SAMEORIGIN", ""), "max_body_size": ("1K", "0"),
            "timeout": ("30s",), "redirect": ("/moved",)}
 
 
@@ -26,6 +26,10 @@ def login_of(entry):
     """Returns None also for `login: none`."""
     login = get_option(entry, "login")
     return None if login == "none" else login
+
+
+def needs_login_service(entry):
+    return login_of(entry) not in (None, PASSWORD_LOGIN)
 
 
 class Route(typing.NamedTuple):
@@ -55,12 +59,16 @@ class Declaration(typing.NamedTuple):
         return any(map(login_of, self.entries))
 
     @property
+    def has_login_service(self):
+        return any(map(needs_login_service, self.entries))
+
+    @property
     def sites(self):
         return self.name, *self.redirects
 
     @property
     def services(self):
-        return {self.service, *(route.target for route in self.routes if route.target), *[LOGIN_SERVICE] * self.has_login}
+        return {self.service, *(route.target for route in self.routes if route.target), *[LOGIN_SERVICE] * self.has_login_service}
 
 
 class Registration(typing.NamedTuple):

@@ -394,7 +394,7 @@ class Operator(stateful.RuleBasedStateMachine):
 
     def apply_site(self, site):
         """The login service usually exists before a login does."""
-        if site.has_login and not self.state.instances(LOGIN_SERVICE) and self.choose((True, True, True, False)):
+        if site.has_login_service and not self.state.instances(LOGIN_SERVICE) and self.choose((True, True, True, False)):
             self.announce(Registration(self.choose(self.hosts()), LOGIN_SERVICE, self.choose((8082, 9000)), check=self.choose(CHECKS)))
         self.add(format_declaration(site))
 

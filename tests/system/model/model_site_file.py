@@ -2,7 +2,7 @@
 
 import json
 
-from model_names import LOGIN_SERVICE
+from model_names import LOGIN_SERVICE, PASSWORD_LOGIN, USERS
 from model_rules import NOBODY, OPTIONS, PUBLIC, Declaration, Route
 
 
@@ -17,7 +17,9 @@ def parse_allowlist(value):
 
 def format_options(entry):
     keys = dict(entry.options)
-    if keys.get("login", "none") != "none":
+    if keys.get("login") == PASSWORD_LOGIN:
+        keys["login"] = {"users": USERS}
+    elif keys.get("login", "none") != "none":
         keys["login"] = {"service": LOGIN_SERVICE, "path": f"/login?{keys['login']}"}
     if "header" in keys:
         keys["response_headers"] = {"X-Frame-Options": keys.pop("header")}
@@ -26,7 +28,9 @@ def format_options(entry):
 
 def parse_options(entry):
     keys = {key: entry[key] for key in OPTIONS if key in entry}
-    if keys.get("login", "none") != "none":
+    if keys.get("login") == {"users": USERS}:
+        keys["login"] = PASSWORD_LOGIN
+    elif keys.get("login", "none") != "none":
         keys["login"] = keys["login"]["path"].partition("?")[2]
     if "response_headers" in entry:
         keys["header"] = entry["response_headers"]["X-Frame-Options"]

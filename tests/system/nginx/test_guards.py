@@ -8,6 +8,7 @@ import pytest
 from cluster import free_ports, until
 from site_cluster import Sites, start_application
 from site_file import apply, force, route, site, try_apply
+from site_logins import each_login
 from site_proxy import announce
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
@@ -17,6 +18,7 @@ OFFICE, PARTNER, VISITOR = "192.0.2.1", "192.0.2.2", "203.0.113.9"
 LOCAL = "127.0.0.1"
 LOGIN = {"service": "sso", "path": "/check"}
 ALICE = {"Cookie": "user=alice"}
+EACH_LOGIN = each_login(LOGIN, "user")
 ADMIN = route("/admin", allow=[LOCAL, OFFICE])
 EXEMPTION = "set $hivemind_guards off;"
 
@@ -60,8 +62,9 @@ def list_notices(sites):
     return {(one["rule"], one["site"], one["count"]): one for one in sites.control.json("doctor")["notices"] if one["node"] == "h0-nginx"}
 
 
-def test_an_undeclared_name_has_the_restrictions_of_its_service(sites):
-    routes = [ADMIN, route("/admin/help", allow="any"), route("/app", login=LOGIN), route("/metrics", "api", allow=[LOCAL, OFFICE])]
+@EACH_LOGIN
+def test_an_undeclared_name_has_the_restrictions_of_its_service(sites, login):
+    routes = [ADMIN, route("/admin/help", allow="any"), route("/app", login=login.everyone), route("/metrics", "api", allow=[LOCAL, OFFICE])]
     apply(sites.control, site(WWW, "web", *routes))
     done = start_preview(sites)
     assert f"{PREVIEW} has the guard /admin from the sites of its service: allow {LOCAL},{OFFICE}" in done.stdout
@@ -75,7 +78,7 @@ def test_an_undeclared_name_has_the_restrictions_of_its_service(sites):
     for path in "/", "/admin/help", "/administrator", "/admin.3f2a.js", "/?/admin":
         assert visit(sites, PREVIEW, path) == "200" and "Cache-Control" not in sites.proxies[0].headers, path
     for path in "/app", "/admin/help/%2e%2e/%2e%2e/app", "/page/..;/app":
-        assert visit(sites, PREVIEW, path, OFFICE, **ALICE) == "403 guarded_name", path
+        assert visit(sites, PREVIEW, path, OFFICE, **login.alice) == "403 guarded_name", path
 
     done = try_apply(sites.control, site(STAFF, "web", allow=[LOCAL, PARTNER]), options=["--force"])
     assert done.returncode == 0 and f"warning: {PREVIEW}/admin (allow {LOCAL},{PARTNER},{OFFICE}) admits more clients" in done.stdout, done
@@ -90,22 +93,24 @@ def test_an_undeclared_name_has_the_restrictions_of_its_service(sites):
     assert [visit(sites, name, "/admin") for name in (below, PREVIEW)] == ["200", "403 guarded_name"]
 
 
-def test_the_guards_follow_a_route_from_another_service(sites):
+@EACH_LOGIN
+def test_the_guards_follow_a_route_from_another_service(sites, login):
     start_preview(sites, "api")
     start_preview(sites, "sso", STAFF)
     force(sites.control, site(WWW, "web", route("/api", "api", strip=True), route("/api/admin", allow=[LOCAL, OFFICE]),
-                              route("/app", login=LOGIN), route("/keys", "sso", allow=[LOCAL])))
+                              route("/app", login=login.everyone), route("/keys", "sso", allow=[LOCAL])))
     assert [visit(sites, PREVIEW, path)[:3] for path in ("/", "/admin")] == ["200", "403"]
     assert visit(sites, STAFF, "/keys") == "403 guarded_name"
-    force(sites.control, site(WWW, "web", route("/api", "api", strip=True), route("/api/other", allow=[LOCAL, OFFICE]), route("/app", login=LOGIN)))
+    force(sites.control, site(WWW, "web", route("/api", "api", strip=True), route("/api/other", allow=[LOCAL, OFFICE]), route("/app", login=login.everyone)))
     assert [visit(sites, PREVIEW, path)[:3] for path in ("/other", "/admin")] == ["403", "200"]
     assert visit(sites, STAFF, "/keys") == "200"
 
 
-def test_a_closed_name_needs_force_and_has_a_notice_whose_template_opens_it(sites):
+@EACH_LOGIN
+def test_a_closed_name_needs_force_and_has_a_notice_whose_template_opens_it(sites, login):
     start_preview(sites)
     start_preview(sites, name="pr1.corp.internal")
-    apply(sites.control, site(STAFF, "web", route("/hooks", login="none"), login=LOGIN), options=["--dry-run"])
+    apply(sites.control, site(STAFF, "web", route("/hooks", login="none"), login=login.everyone), options=["--dry-run"])
     staff = site(STAFF, "web", allow=["private"])
     done = try_apply(sites.control, staff)
     assert done.returncode == 1 and f"{PREVIEW} is not declared, so the restrictions of the service web would close all" in done.stderr, done
@@ -129,11 +134,12 @@ def test_a_closed_name_needs_force_and_has_a_notice_whose_template_opens_it(site
     until("the notices are cleared", lambda: not list_notices(sites))
 
 
-def test_an_upstream_checks_the_path_that_the_backend_receives(sites):
+@EACH_LOGIN
+def test_an_upstream_checks_the_path_that_the_backend_receives(sites, login):
     proxy, (scgi_port,) = sites.proxies[0], free_ports(1)
     start_preview(sites)
     announce(sites.hosts[0], "gateway", scgi_port, "--check", "none")
-    apply(sites.control, site(WWW, "web", ADMIN, route("/app", login=LOGIN), route("/scgi/admin", "gateway", allow=[LOCAL, OFFICE])))
+    apply(sites.control, site(WWW, "web", ADMIN, route("/app", login=login.everyone), route("/scgi/admin", "gateway", allow=[LOCAL, OFFICE])))
     locations = """location / { proxy_pass http://web; }
         location /in/ { proxy_pass http://web/admin/; }
         location /out/ { proxy_pass http://web/; }
@@ -149,14 +155,15 @@ def test_an_upstream_checks_the_path_that_the_backend_receives(sites):
         assert [visit(sites, "old", path, client) for client in (OFFICE, VISITOR)] == ["200", "502 guarded_upstream"], path
     for path in "/", "/out/page", "/admin/public/page", "/variable?to=/page", "/fixed/page":
         assert visit(sites, "old", path) == "200", path
-    assert visit(sites, "old", "/app", OFFICE, **ALICE) == visit(sites, "old", "/scgi/admin") == "502 guarded_upstream"
+    assert visit(sites, "old", "/app", OFFICE, **login.alice) == visit(sites, "old", "/scgi/admin") == "502 guarded_upstream"
     assert visit(sites, "old", "/scgi/page") == "502 instances_failed"
 
 
-def test_the_routes_of_a_site_apply_to_the_path_that_the_backend_receives(sites):
+@EACH_LOGIN
+def test_the_routes_of_a_site_apply_to_the_path_that_the_backend_receives(sites, login):
     proxy = sites.proxies[0]
-    routes = [ADMIN, route("/staff", login=LOGIN), route("/team", login=LOGIN), route("/ops", login={**LOGIN, "path": "/check?ops"}),
-              route("/v1", "api", strip=True), route("/v1/keys", allow=[LOCAL, OFFICE]), route("/v2", "api"), route("/v2/users", login=LOGIN)]
+    routes = [ADMIN, route("/staff", login=login.everyone), route("/team", login=login.everyone), route("/ops", login=login.only("alice")),
+              route("/v1", "api", strip=True), route("/v1/keys", allow=[LOCAL, OFFICE]), route("/v2", "api"), route("/v2/users", login=login.everyone)]
     apply(sites.control, site(WWW, "web", *routes, redirects=[STAFF]))
     locations = """location /app/ { proxy_pass http://hivemind_sites/; }
         location /loose { proxy_pass http://hivemind_sites/; }
@@ -180,19 +187,19 @@ def test_the_routes_of_a_site_apply_to_the_path_that_the_backend_receives(sites)
     for path in *(f"{mapping}/{page}" for mapping in mappings for page in ("admin", "ADMIN.json?a")), "/v1/whole/keys", "/v1/bare/keys", "/v2/bare/keys":
         assert [visit(sites, WWW, path, client) for client in (OFFICE, VISITOR)] == ["200", "502 service_allowlist"], path
     for path in *(f"{mapping}/staff" for mapping in mappings), "/app/staff.json", "/team/ops", "/v2/whole/users", "/v1/bare/v2/users":
-        assert visit(sites, WWW, path, **ALICE) == "502 login_skipped", path
+        assert visit(sites, WWW, path, **login.alice) == "502 login_skipped", path
     assert visit(sites, WWW, "/admin/error")[:3] == "502"
     injection = "/page%20HTTP/1.1%0D%0AHost:%20a%0D%0A%0D%0AGET%20/admin"
     for path in "/loose../admin", "/loose/page", "/v1/bare/%5Chost/keys":
         assert visit(sites, WWW, path)[:3] in ("400", "502"), path
     for path, page in (*((f"{mapping}/page?/admin", "web /page") for mapping in mappings), ("/app/a%20b", "web /a%20b"), ("/team/staff", "web /staff"),
                        ("/v1/admin", "api /admin"), ("/v1/whole/admin", "api /admin"), ("/v1/bare/staff", "api /staff"), ("/v2/bare/admin", "api /admin")):
-        assert proxy.get(WWW, path, X_Forwarded_For=VISITOR, **ALICE).startswith(f"200 {page}"), path
+        assert proxy.get(WWW, path, X_Forwarded_For=VISITOR, **login.alice).startswith(f"200 {page}"), path
 
     force(sites.control, site(WWW, "web", route("/v1", "api", strip=True, allow=[LOCAL]), route("/v2", "api")))
     assert [visit(sites, WWW, path) for path in ("/v2/whole/page", "/v2/bare/page")] == ["200", "502 service_allowlist"]
-    force(sites.control, site(WWW, "web", route("/hooks", login="none"), login=LOGIN))
-    assert [visit(sites, WWW, "/app/page", **ALICE), visit(sites, WWW, "/app/page")] == ["200", "401 login_required"]
+    force(sites.control, site(WWW, "web", route("/hooks", login="none"), login=login.everyone))
+    assert [visit(sites, WWW, "/app/page", **login.alice), visit(sites, WWW, "/app/page")] == ["200", "401 login_required"]
 
     force(sites.control, site(WWW, "web", ADMIN))  # a site with a login refuses a line break earlier
     for page in injection, "/admin%20HTTP/1.1%0D%0AX:", "/page%3F%0D%0AX:":
@@ -238,23 +245,25 @@ def test_a_notice_has_the_remedy_for_a_path_that_proxy_pass_sends(sites):
     assert list_notices(sites) == {}
 
 
-def test_a_site_that_routes_the_path_to_the_service_replaces_the_guards(sites):
-    apply(sites.control, site(WWW, "web", ADMIN, route("/api", "api", strip=True, login=LOGIN), route("/v2", "api", strip=True, login=LOGIN)))
+@EACH_LOGIN
+def test_a_site_that_routes_the_path_to_the_service_replaces_the_guards(sites, login):
+    apply(sites.control, site(WWW, "web", ADMIN, route("/api", "api", strip=True, login=login.everyone), route("/v2", "api", strip=True, login=login.everyone)))
     locations = """location /api/ { proxy_pass http://api/; }
         location /v2/ { rewrite ^/v2(.*) $1 break; proxy_pass http://api; }
         location /side/ { proxy_pass http://api/; }
         location /out/ { proxy_pass http://web/; }"""
     add_servers(sites, {}, f"server {{ server_name {WWW}; include /etc/nginx/snippets/hivemind-site.conf; {locations} }}")
     for path in "/api/orders", "/api/a%20b%2Cc?d", "/v2/orders":
-        assert [visit(sites, WWW, path, **ALICE), visit(sites, WWW, path)] == ["200", "401 login_required"], path
-    assert visit(sites, WWW, "/side/orders", **ALICE) == visit(sites, WWW, "/out/admin") == "502 guarded_upstream"
+        assert [visit(sites, WWW, path, **login.alice), visit(sites, WWW, path)] == ["200", "401 login_required"], path
+    assert visit(sites, WWW, "/side/orders", **login.alice) == visit(sites, WWW, "/out/admin") == "502 guarded_upstream"
 
 
-def test_one_line_exempts_a_server_from_the_guards_and_from_nothing_else(sites):
+@EACH_LOGIN
+def test_one_line_exempts_a_server_from_the_guards_and_from_nothing_else(sites, login):
     proxy = sites.proxies[0]
     location = "location / { proxy_pass http://api; } location /web/ { proxy_pass http://web/; }"
     add_servers(sites, {"jobs": location})
-    www = site(WWW, "web", route("/api", "api", strip=True, login=LOGIN), allow=[LOCAL, OFFICE])
+    www = site(WWW, "web", route("/api", "api", strip=True, login=login.everyone), allow=[LOCAL, OFFICE])
     done = until("the node has listed the upstream",
                  lambda: (done := try_apply(sites.control, www, options=["--dry-run"])).returncode == 1 and done)
     assert f"would close all paths of the upstream in {proxy.dir}/conf.d/own.conf:2 on h0-nginx" in done.stderr and EXEMPTION in done.stderr
@@ -307,7 +316,8 @@ def test_doctor_counts_a_request_that_has_just_been_refused(sites):
         assert list(list_notices(sites)) == [("guarded_name", PREVIEW, count)]
 
 
-def test_ending_a_declaration_needs_force_if_the_guards_then_close_the_name(sites):
+@EACH_LOGIN
+def test_ending_a_declaration_needs_force_if_the_guards_then_close_the_name(sites, login):
     control, staff = sites.control, site(STAFF, "web", allow=["private"])
     start_preview(sites)
     force(control, staff, site(PREVIEW, "web"), site(WWW, "web"))
@@ -319,10 +329,10 @@ def test_ending_a_declaration_needs_force_if_the_guards_then_close_the_name(site
     assert visit(sites, PREVIEW) == "200"
     assert control.cli("site delete", PREVIEW, "--force").returncode == 0 and visit(sites, PREVIEW) == "403 guarded_name"
 
-    force(control, site(WWW, "web", login=LOGIN, redirects=[PREVIEW]))
-    done = try_apply(control, site(WWW, "web", login=LOGIN))
+    force(control, site(WWW, "web", login=login.everyone, redirects=[PREVIEW]))
+    done = try_apply(control, site(WWW, "web", login=login.everyone))
     assert done.returncode == 1 and f"{PREVIEW} loses its declaration" in done.stderr, done
-    force(control, site(WWW, "web", login=LOGIN), {**staff, "redirects": [PREVIEW]})
+    force(control, site(WWW, "web", login=login.everyone), {**staff, "redirects": [PREVIEW]})
     apply(control, staff)  # the redirect has admitted no further clients
 
 
@@ -338,10 +348,11 @@ def test_a_deletion_names_the_clients_that_an_open_name_loses(sites):
     assert done.returncode == 0 and f"warning: {private} is a private name" in done.stdout and "refuses its public peers" in done.stdout, done
 
 
-def test_a_wildcard_keeps_a_preview_on_its_own_instances_and_a_declaration_warns(sites):
+@EACH_LOGIN
+def test_a_wildcard_keeps_a_preview_on_its_own_instances_and_a_declaration_warns(sites, login):
     control, name = sites.control, "7.pr.example.com"
     start_preview(sites, name=name)
-    staff = site(STAFF, "web", login=LOGIN)
+    staff = site(STAFF, "web", login=login.everyone)
     error = try_apply(control, staff).stderr
     force(control, staff)
     notice = until("the name has a notice", lambda: list_notices(sites).get(("guarded_name", name, 0)))
@@ -350,7 +361,7 @@ def test_a_wildcard_keeps_a_preview_on_its_own_instances_and_a_declaration_warns
 
     done = try_apply(control, site(name, "web", login="none"), options=["--dry-run"])
     assert done.returncode == 0 and f"warning: {name} gets 2 instances instead of 1" in done.stdout, done
-    assert "instances instead of" not in try_apply(control, site(WWW, "web", login=LOGIN), options=["--dry-run"]).stdout
+    assert "instances instead of" not in try_apply(control, site(WWW, "web", login=login.everyone), options=["--dry-run"]).stdout
     done = try_apply(control, site(PREVIEWS, "previews", allow=[LOCAL, OFFICE]))
     assert done.returncode == 0 and "instances instead of" not in done.stdout, done
     assert {sites.proxies[0].get(name, X_Forwarded_For=OFFICE)[:11] for _ in range(10)} == {"200 preview"}

@@ -4,13 +4,14 @@ import pytest
 
 from site_cluster import Sites, start_application
 from site_file import apply, force, route, site
+from site_logins import each_login
 from site_proxy import announce
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
 
 OLD, NEW, BLOG = "shop.corp.internal", "store.corp.internal", "blog.corp.internal"
 LOGIN = {"service": "sso", "path": "/check"}
-ALICE = {"Cookie": "user=alice"}
+EACH_LOGIN = each_login(LOGIN, "user")
 VISITOR = {"X_Forwarded_For": "203.0.113.9"}
 
 
@@ -47,19 +48,20 @@ def test_a_rename_opens_no_route():
         assert proxy.get(BLOG, X_Forwarded_Host=OLD) == "200 blog /", "a target without instances still has its rules"
 
 
-def test_a_redirected_name_avoids_no_login_and_hinders_no_user():
+@EACH_LOGIN
+def test_a_redirected_name_avoids_no_login_and_hinders_no_user(login):
     with Sites() as sites:
         proxy = start_services(sites)
-        apply(sites.control, site(NEW, "shop", route("/admin", login=LOGIN), redirects=[OLD]), site(BLOG, "blog"))
-        assert [proxy.get(host, "/admin", **ALICE) for host in ("legacy", "alias")] == ["502", "403"]
+        apply(sites.control, site(NEW, "shop", route("/admin", login=login.everyone), redirects=[OLD]), site(BLOG, "blog"))
+        assert [proxy.get(host, "/admin", **login.alice) for host in ("legacy", "alias")] == ["502", "403"]
         assert [proxy.get(BLOG, path, X_Forwarded_Host=OLD) for path in ("/admin", "/")] == ["403", "200 blog /"]
 
         proxy.reload_with({"conf.d/own.conf": f"server {{ server_name {OLD} {NEW}; include /etc/nginx/snippets/hivemind-site.conf; }}"})
         for headers in {}, {"X_Forwarded_Host": OLD}:
             assert [proxy.get(OLD, path, **headers) for path in ("/", "/admin")] == [f"308 http://{NEW}/", f"308 http://{NEW}/admin"]
-            assert [proxy.get(NEW, "/admin", **headers), proxy.get(NEW, "/admin", **headers, **ALICE)] == ["401", "200 shop /admin"]
+            assert [proxy.get(NEW, "/admin", **headers), proxy.get(NEW, "/admin", **headers, **login.alice)] == ["401", "200 shop /admin"]
 
         # The redirected name has the login of the whole site, and the target adds the login of a route.
-        routes = route("/admin", login={**LOGIN, "path": "/check?operators"}), route("/hooks", login="none")
-        force(sites.control, site(NEW, "shop", *routes, login=LOGIN, redirects=[OLD]), site(BLOG, "blog", route("/hooks", login="none"), login=LOGIN))
-        assert [proxy.get(BLOG, path, X_Forwarded_Host=OLD, **ALICE) for path in ("/", "/admin", "/hooks")] == ["200 blog /", "403", "403"]
+        routes = route("/admin", login=login.only("alice")), route("/hooks", login="none")
+        force(sites.control, site(NEW, "shop", *routes, login=login.everyone, redirects=[OLD]), site(BLOG, "blog", route("/hooks", login="none"), login=login.everyone))
+        assert [proxy.get(BLOG, path, X_Forwarded_Host=OLD, **login.alice) for path in ("/", "/admin", "/hooks")] == ["200 blog /", "403", "403"]

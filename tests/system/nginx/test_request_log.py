@@ -17,6 +17,7 @@ from cluster import DEADLINE_S, free_ports, until
 from nginx_program import nginx_command
 from site_cluster import Application, start_application
 from site_file import apply, route, site
+from site_logins import encode_credentials, list_users, make_password
 from traffic_cluster import TrafficCluster, send_request
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module", "mounts"), pytest.mark.namespaces("net", "mount")]
@@ -67,8 +68,8 @@ class LoggingProxy:
         self.nginx.wait_until_ready()
         self.backend = start_application("shop", handler=Shop)
         cluster.run("announce", "shop", self.backend)
-        apply(cluster.control, site(SHOP, "shop", route("/admin", login={"service": "shop", "path": "/admit"}), route("/staff", allow=["10.0.0.0/8"])),
-              options=["--force"])
+        apply(cluster.control, site(SHOP, "shop", route("/admin", login={"service": "shop", "path": "/admit"}), route("/staff", allow=["10.0.0.0/8"]),
+                                    route("/team", login=list_users("bob"))), options=["--force"])
 
     def send(self, path="/", port="own", **headers):
         """Returns the ID of the request."""
@@ -119,6 +120,15 @@ def test_a_line_describes_the_request_and_has_no_secret(proxy):
     [odd] = until("the invalid ID is logged", lambda: [line for line in proxy.read() if "other_id" in line])
     assert (odd["method"], odd["path"], odd["other_id"], len(odd["id"])) == ("PUT", '/own/"\\%FF', '"' + "%FE" * 20, 32)
     assert "hush" not in proxy.log.read_text()
+
+
+def test_a_line_has_the_user_of_a_right_password_and_no_password(proxy):
+    password = make_password("bob")
+    attempts = encode_credentials("bob"), encode_credentials("bob", "wrong"), encode_credentials(password, "bob")
+    lines = [proxy.find(proxy.send("/team", **headers)) for headers in attempts]
+    assert [(line["status"], line["user"], line["reason"]) for line in lines] == [(200, "bob", None)] + [(401, None, "login_required")] * 2
+    text = proxy.log.read_text() + (proxy.dir / "log").read_text()
+    assert password not in text and not any(headers["Authorization"].split()[1] in text for headers in attempts)
 
 
 def test_only_an_ordinary_access_log_enables_the_default(proxy):

@@ -5,13 +5,14 @@ import pytest
 from cluster import until
 from site_cluster import Sites, start_application
 from site_file import apply, route, site
+from site_logins import each_login
 from site_proxy import announce
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
 
 SHOP, WIKI = "shop.corp.internal", "wiki.corp.internal"
 LOGIN = {"service": "sso", "path": "/check"}
-ALICE = {"Cookie": "user=alice"}
+EACH_LOGIN = each_login(LOGIN, "user")
 VISITOR = {"X_Forwarded_For": "203.0.113.9"}
 
 
@@ -28,17 +29,18 @@ def visit(proxy, *request, **headers):
     return proxy.get(*request, **VISITOR, **headers).split()[0], proxy.headers["X-Reason"]
 
 
-def test_a_suffix_avoids_no_allowlist_and_no_login():
+@EACH_LOGIN
+def test_a_suffix_avoids_no_allowlist_and_no_login(login):
     with Sites() as sites:
         proxy = start_services(sites)
-        routes = route("/admin", allow=["private"]), route("/app", login=LOGIN), route("/v1", "shop", strip=True)
+        routes = route("/admin", allow=["private"]), route("/app", login=login.everyone), route("/v1", "shop", strip=True)
         apply(sites.control, site(SHOP, "shop", *routes))
         for prefix, status, reason in ("/admin", "403", "route_allowlist"), ("/app", "401", "login_required"):
             assert visit(proxy, SHOP, prefix) == (status, reason)
             for form in "{}.json", "{}.json/?a.b", "{}.php/users", "{}%2Ejson", "{}.a%2Eb", "{}.a%2Fb", "/v1{}.html":
                 path = form.format(prefix)
                 assert visit(proxy, SHOP, path) == (status, "route_suffix"), path
-                assert proxy.get(SHOP, path, **ALICE).startswith("200 shop"), path
+                assert proxy.get(SHOP, path, **login.alice).startswith("200 shop"), path
             for form in "{}.3f2a.js", "{}.v2/logo.png", "{}s.json", "/static{}.css", "/v1{}.min.js":
                 assert visit(proxy, SHOP, form.format(prefix)) == ("200", None), form
 
@@ -52,18 +54,19 @@ def test_a_suffix_avoids_no_allowlist_and_no_login():
             assert visit(proxy, SHOP, path)[0] == status, path
 
 
-def test_a_suffix_lifts_no_login_of_the_site():
+@EACH_LOGIN
+def test_a_suffix_lifts_no_login_of_the_site(login):
     with Sites() as sites:
         proxy = start_services(sites)
-        operators = {**LOGIN, "path": "/check?operators"}
-        routes = route("/hooks", login="none"), route("/admin", login=operators), route("/same", login=LOGIN)
-        apply(sites.control, site(WIKI, "wiki", *routes, login=LOGIN))
+        operators = login.only("alice")
+        routes = route("/hooks", login="none"), route("/admin", login=operators), route("/same", login=login.everyone)
+        apply(sites.control, site(WIKI, "wiki", *routes, login=login.everyone))
         assert [visit(proxy, WIKI, path) for path in ("/hooks.json", "/same.json")] == [("401", "login_required")] * 2
-        assert visit(proxy, WIKI, "/admin.json", **ALICE) == ("400", "route_suffix")
-        assert visit(proxy, WIKI, "//page", **ALICE) == ("400", "invalid_path")
+        assert visit(proxy, WIKI, "/admin.json", **login.alice) == ("400", "route_suffix")
+        assert visit(proxy, WIKI, "//page", **login.alice) == ("400", "invalid_path")
         assert ["with a suffix" in line for line in (proxy.dir / "log").read_text().splitlines() if "invalid path" in line] == [True, False]
-        apply(sites.control, site(WIKI, "wiki", *routes, route("/admin.json", login=operators), login=LOGIN))
-        assert visit(proxy, WIKI, "/admin.json", **ALICE) == ("200", None)
+        apply(sites.control, site(WIKI, "wiki", *routes, route("/admin.json", login=operators), login=login.everyone))
+        assert visit(proxy, WIKI, "/admin.json", **login.alice) == ("200", None)
 
 
 def test_a_notice_names_only_a_file_that_the_site_loads():

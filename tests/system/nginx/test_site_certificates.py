@@ -11,6 +11,7 @@ from cluster import DEADLINE_S, hivemind, until
 from nginx_https import Authority
 from site_cluster import Application, Sites, start_application
 from site_file import apply, route, site
+from site_logins import list_users
 from site_proxy import announce
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module"),
@@ -78,10 +79,11 @@ def test_only_a_browser_over_http_is_sent_to_https_before_its_login():
         for service in "wiki", "blog", "sso":
             announce(sites.hosts[0], service, start_application(service, handler=Download))
         routes = route("/hooks", login="none"), route("/sso", "sso", login="none"), route("/id", "sso", strip=True, login="none")
-        apply(sites.control, site(wiki, "wiki", *routes, login=login), site(blog, "blog", login=login))
+        apply(sites.control, site(wiki, "wiki", *routes, route("/admin", login=list_users("alice")), login=login), site(blog, "blog", login=login))
         add_certificate(proxy, authority.make("wiki", wiki))
         sites.expect(f"307 https://{wiki}/a%2Fb?c=d", wiki, "/a%2Fb?c=d", **browser)
         assert proxy.headers["Cache-Control"] == "no-store"
+        assert [proxy.get(wiki, "/admin", **browser), proxy.get(wiki, "/admin")] == [f"307 https://{wiki}/admin", "401"]
         for path in "/sso/start?rd=/", "/id/start":  # a link can lead to the login service directly
             assert proxy.get(wiki, path, **browser) == f"307 https://{wiki}{path}"
             assert proxy.get(wiki, path).startswith("200 sso")

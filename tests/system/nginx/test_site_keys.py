@@ -14,6 +14,7 @@ from cluster import until
 from generated_config import SITES
 from site_cluster import Sites, start_application
 from site_file import apply, route, site, try_apply
+from site_logins import each_login
 from site_proxy import announce
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module"),
@@ -21,8 +22,8 @@ pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest
 
 WIKI, BLOG = "wiki.corp.internal", "blog.corp.internal"
 LOGIN = {"service": "sso", "path": "/check", "sign_in": "/sso/start"}
-OPERATORS = {"service": "sso", "path": "/check?user=ops"}
 ALICE = {"Cookie": "session=alice"}
+EACH_LOGIN = each_login(LOGIN, "session")
 
 
 class Backend(http.server.BaseHTTPRequestHandler):
@@ -177,27 +178,29 @@ def test_a_browser_signs_in_and_no_client_forges_an_identity():
         assert proxy.get(BLOG, Remote_User="own") == "200 blog" and take_requests("blog")[0][1]["Remote-User"] == "own"
 
 
-def test_no_spelling_of_a_path_avoids_its_login():
+@EACH_LOGIN
+def test_no_spelling_of_a_path_avoids_its_login(login):
     with Sites() as sites:
         proxy = start_services(sites)
-        apply(sites.control, site(WIKI, "wiki", route("/hooks", login="none"), route("/admin", login=OPERATORS), route("/v1", "wiki", strip=True),
-                                  route("/inner", allow=["127.0.0.1"]), login=LOGIN))
+        apply(sites.control, site(WIKI, "wiki", route("/hooks", login="none"), route("/admin", login=login.only("ops")), route("/v1", "wiki", strip=True),
+                                  route("/inner", allow=["127.0.0.1"]), login=login.everyone))
         for path in ("/HOOKS", "/%68ooks", "/hooks;a", "/hooksx", "//hooks", "/hooks/../a", "/hooks/%2e%2e/a", "/hooks/..;/a", "/hooks#/../a",
                      "/hooks\\..\\a", "/hooks%2F..%2Fa", "/v1/hooks", "/v1/", "/hooks?accel=/a", "/.hivemind/login", f"http://{WIKI}//hooks"):
             assert proxy.get(WIKI, path) in ("400", "401", "404"), path
         assert [path for path, _ in take_requests("wiki")] == ["/hooks?accel=/a"]
         for path in "/admin", "/ADMIN", "/%61dmin", "/admin;a/b", "/index.php/admin", "//host/admin", "/\\admin", "/v1/admin", "/v1/Admin":
-            assert proxy.get(WIKI, path, **ALICE) in ("400", "403"), path
+            assert proxy.get(WIKI, path, **login.alice) in ("400", login.denied), path
         assert not take_requests("wiki")
-        assert [proxy.get(WIKI, "/admin/a", Cookie="session=ops"), proxy.get(WIKI, "/a//b%23?next=//c", **ALICE)] == ["200 wiki"] * 2
+        assert [proxy.get(WIKI, "/admin/a", **login.headers("ops")), proxy.get(WIKI, "/a//b%23?next=//c", **login.alice)] == ["200 wiki"] * 2
         # An allowlist still sees the forwarding headers after the login has removed them.
-        assert [proxy.get(WIKI, "/?accel=/inner", X_Real_IP=client, **ALICE) for client in ("127.0.0.1", "192.0.2.1")] == ["200 wiki", "403"]
+        assert [proxy.get(WIKI, "/?accel=/inner", X_Real_IP=client, **login.alice) for client in ("127.0.0.1", "192.0.2.1")] == ["200 wiki", "403"]
 
 
-def test_no_failure_directive_or_second_name_admits_a_client():
+@EACH_LOGIN
+def test_no_failure_directive_or_second_name_admits_a_client(login):
     with Sites() as sites:
         proxy = start_services(sites)
-        apply(sites.control, site(WIKI, "wiki", route("/hooks", login="none"), login=LOGIN, redirects=[f"www.{WIKI}"]))
+        apply(sites.control, site(WIKI, "wiki", route("/hooks", login="none"), login=login.everyone, redirects=[f"www.{WIKI}"]))
         port = proxy.values["http"]
         proxy.reload_with({
             "hivemind.d/errors.conf": """satisfy any; allow all; proxy_intercept_errors on; recursive_error_pages on;
@@ -210,30 +213,32 @@ def test_no_failure_directive_or_second_name_admits_a_client():
                 upstream by_redirect {{ hivemind vhost=www.{WIKI}; }}
                 server {{ listen 127.0.0.1:{port}; server_name ~^(?<by>by_.*); location / {{ proxy_pass http://$by; }} }}""",
             "stream.conf": "stream { upstream wiki { hivemind service=wiki; } server { listen 127.0.0.1:5432; proxy_pass wiki; } }"})
-        assert proxy.get(WIKI, **ALICE) == "200 wiki" and take_requests("wiki")
+        assert proxy.get(WIKI, **login.alice) == "200 wiki" and take_requests("wiki")
         for user in "", "101", "301", "302", "304", "403", "404", "500", *LoginService.FAILURES:
             assert not proxy.get(WIKI, Cookie=f"session={user}").startswith("200"), user
         for host in "by_service", "by_name", "by_redirect":
-            assert [proxy.get(host, path, **ALICE) for path in ("/", "/hooks")] == ["502"] * 2, host
+            assert [proxy.get(host, path, **login.alice) for path in ("/", "/hooks")] == ["502"] * 2, host
         assert not proxy.get(BLOG, X_Forwarded_Host=WIKI).startswith("200")
         assert proxy.curl("http://127.0.0.1:5432/") == "000"
         assert not take_requests("wiki") and not take_requests("blog")
 
 
-def test_a_rewritten_path_must_pass_both_logins():
+@EACH_LOGIN
+def test_a_rewritten_path_must_pass_both_logins(login):
     with Sites() as sites:
         proxy = start_services(sites)
         proxy.reload_with({"hivemind.d/rewrites.conf": """rewrite ^/admin/out /page; rewrite ^/in /admin; rewrite ^/bob/in /admin;
             location /admin/front { try_files /none /index.php; }
             error_page 403 = /denied; location = /denied { proxy_pass http://hivemind_sites$request_uri; }"""})
-        apply(sites.control, site(WIKI, "wiki", route("/admin", login=OPERATORS), route("/bob", login={**OPERATORS, "path": "/check?user=bob"}),
-                                  login=LOGIN))
+        apply(sites.control, site(WIKI, "wiki", route("/admin", login=login.only("ops")), route("/bob", login=login.only("bob")),
+                                  login=login.everyone))
         for path in "/admin/out", "/in", "/admin/front":
-            assert proxy.get(WIKI, path, **ALICE) == "403" and not take_requests("wiki"), path
-            assert proxy.get(WIKI, path, Cookie="session=ops") == "200 wiki", path
+            assert proxy.get(WIKI, path, **login.alice) == login.denied and not take_requests("wiki"), path
+            assert proxy.get(WIKI, path, **login.headers("ops")) == "200 wiki", path
             assert [headers.get_all("Remote-User") for _, headers in take_requests("wiki")] == [["ops"]]
-        assert [proxy.get(WIKI, "/bob/in", Cookie=f"session={user}") for user in ("bob", "ops")] == ["403"] * 2
-        assert [proxy.get(WIKI, "/admin?accel=/file", Cookie="session=ops"), proxy.get(WIKI, "/?accel=/admin", **ALICE)] == ["200 wiki", "403"]
+        assert [proxy.get(WIKI, "/bob/in", **login.headers(user)) for user in ("bob", "ops")] == [login.denied] * 2
+        assert [proxy.get(WIKI, "/admin?accel=/file", **login.headers("ops")), proxy.get(WIKI, "/?accel=/admin", **login.alice)] == [
+            "200 wiki", login.denied]
 
 
 def test_nothing_keeps_a_browser_from_signing_in():
@@ -267,39 +272,43 @@ def test_a_check_keeps_its_sign_in_page_while_the_site_changes(monkeypatch):
         assert held.result().startswith(f"302 {old_page}?rd=")
 
 
-def test_no_alias_avoids_a_login_that_a_route_inherits():
+@EACH_LOGIN
+def test_no_alias_avoids_a_login_that_a_route_inherits(login):
     with Sites() as sites:
         proxy = start_services(sites)
         announce(sites.hosts[0], "api", start_application("api", handler=Backend))
         alias = route("/public", "api", strip=True, login="none")
-        apply(sites.control, site(WIKI, "wiki", route("/api", "api"), route("/api/health", "api", login="none"), alias, login=LOGIN))
+        apply(sites.control, site(WIKI, "wiki", route("/api", "api"), route("/api/health", "api", login="none"), alias, login=login.everyone))
         assert [proxy.get(WIKI, f"/public{path}") for path in ("/api/a", "/API", "/api/health", "/a")] == ["401", "401", "200 api", "200 api"]
-        assert proxy.get(WIKI, "/public/api/a", **ALICE) == "200 api"
-        apply(sites.control, site(WIKI, "wiki", route("/api", "api", strip=True), alias, login=LOGIN), options=["--force"])
+        assert proxy.get(WIKI, "/public/api/a", **login.alice) == "200 api"
+        apply(sites.control, site(WIKI, "wiki", route("/api", "api", strip=True), alias, login=login.everyone), options=["--force"])
         assert proxy.get(WIKI, "/public/a") == "401"
 
 
-def test_the_login_of_one_site_admits_no_request_for_another_site():
+@EACH_LOGIN
+def test_the_login_of_one_site_admits_no_request_for_another_site(login):
     with Sites() as sites:
         proxy = start_services(sites)
         proxy.reload_with({"hivemind.d/host.location": "proxy_set_header Host $http_host;"})
         other = "staff.corp.internal"
-        apply(sites.control, site(WIKI, "wiki", login=LOGIN), site(other, "wiki", login=LOGIN))
-        assert proxy.get(other, f"http://{WIKI}/", **ALICE) == "403"
-        assert proxy.get(f"{WIKI.upper()}.:80", **ALICE) == proxy.get(WIKI, X_Forwarded_Host=other, **ALICE) == "200 wiki"
+        apply(sites.control, site(WIKI, "wiki", login=login.everyone), site(other, "wiki", login=login.everyone))
+        assert proxy.get(other, f"http://{WIKI}/", **login.alice) == "403"
+        assert proxy.get(f"{WIKI.upper()}.:80", **login.alice) == proxy.get(WIKI, X_Forwarded_Host=other, **login.alice) == "200 wiki"
 
 
-def test_a_decoded_path_injects_no_identity():
+@EACH_LOGIN
+def test_a_decoded_path_injects_no_identity(login):
     with Sites() as sites:
         proxy = start_services(sites)
         proxy.reload_with({"hivemind.d/hooks.conf": "location /hooks { proxy_pass http://hivemind_sites$uri; }"})
-        apply(sites.control, site(WIKI, "wiki", route("/hooks", login="none"), login=LOGIN))
+        apply(sites.control, site(WIKI, "wiki", route("/hooks", login="none"), login=login.everyone))
         for line_end in "%0D%0A", "%0A":
             assert proxy.get(WIKI, f"/hooks/a%20HTTP/1.0{line_end}Remote-User:%20forged{line_end}X:") == "400"
         assert proxy.get(WIKI, "/hooks/a?text=%0D%0A") == "200 wiki"
 
 
-def test_no_second_site_passes_a_forged_identity_to_a_service_with_a_login():
+@EACH_LOGIN
+def test_no_second_site_passes_a_forged_identity_to_a_service_with_a_login(login):
     with Sites() as sites:
         proxy = start_services(sites)
         announce(sites.hosts[0], "api", start_application("api", handler=Backend))
@@ -309,11 +318,11 @@ def test_no_second_site_passes_a_forged_identity_to_a_service_with_a_login():
             return take_requests(service)[-1][1]["Remote-User"] is not None
 
         hooks = route("/hooks", login="none")
-        apply(sites.control, site(BLOG, "blog", route("/hooks", "wiki")), site(WIKI, "wiki", hooks, login=LOGIN))
+        apply(sites.control, site(BLOG, "blog", route("/hooks", "wiki")), site(WIKI, "wiki", hooks, login=login.everyone))
         assert not is_forged("wiki", "/hooks")
-        apply(sites.control, site(BLOG, "blog", route("/status", "api")), site(WIKI, "wiki", hooks, route("/api", "api", login="none"), login=LOGIN))
+        apply(sites.control, site(BLOG, "blog", route("/status", "api")), site(WIKI, "wiki", hooks, route("/api", "api", login="none"), login=login.everyone))
         assert is_forged("api", "/status")  # no login applies to that service
-        apply(sites.control, site(WIKI, "wiki", hooks, route("/api", "api"), login=LOGIN))
+        apply(sites.control, site(WIKI, "wiki", hooks, route("/api", "api"), login=login.everyone))
         assert not is_forged("api", "/status")
         apply(sites.control, site(WIKI, "wiki", route("/api", "api"), login="none"), options=["--force"])
         assert is_forged("api", "/status")

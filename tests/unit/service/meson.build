@@ -1,5 +1,6 @@
 unit_tests += [
   ['availability', files('test_availability.c'), [service]],
+  ['passwords', files('test_passwords.c'), [service, conf]],
   ['service_guards', files('test_service_guards.c'), [service, conf]],
   ['site_messages', files('test_site_messages.c'), [service, conf]],
   ['site_access', files('test_site_access.c'), [service, conf]],

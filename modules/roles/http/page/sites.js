@@ -14,11 +14,12 @@ function makeCertificate(certificate) {
 }
 
 /* The prefix, the backend and the clients of a path. */
-function makePath({prefix, service, strip, redirect, clients, login}) {
+function makePath({prefix, service, strip, redirect, clients, login, users}) {
     const backend = redirect ? ["redirect to ", name(redirect)] : [service && link("service", service), strip ? " (without the prefix)" : ""];
     return make("div", {class: "path"}, make("code", {}, name(prefix)), make("span", {}, ...backend),
         make("span", {}, name(clients.map(one => CLIENT_WORDS.get(one) ?? one).join(", ")),
-            ...login ? [", login at ", link("service", login)] : []));
+            ...login ? [", login at ", link("service", login)] : [],
+            ...users.length ? [", with the password of ", name(users.join(", "))] : []));
 }
 
 /* Every list of a site's paths ends with these notes. */
@@ -33,7 +34,7 @@ function makeSiteCells(site) {
         cell("Source", SITE_SOURCES[site.source] ?? site.source), cell("Certificate", makeCertificate(site.certificate))];
 }
 
-const siteText = site => joinWords([site.name, site.state, ...site.paths.flatMap(path => [path.prefix, path.service, path.redirect, path.login, ...path.clients])]);
+const siteText = site => joinWords([site.name, site.state, ...site.paths.flatMap(path => [path.prefix, path.service, path.redirect, path.login, ...path.users, ...path.clients])]);
 
 /* Rows that need attention come first. */
 function showSites() {

@@ -178,6 +178,20 @@ def test_a_failing_check_is_shown_with_its_result(shop, browser):
     wait_for_text(browser, "timeline", change)
 
 
+def test_a_site_shows_the_users_of_its_login_and_no_digest(browser):
+    with running_demo() as cluster:
+        cluster.start_backend("web-1", 8081, [200])
+        cluster.cli("web-1", "announce", "wiki", 8081)
+        digest = cluster.cli("web-1", "password", "alice").stdout.split()[-1]
+        (cluster.dir / "sites.yaml").write_text(
+            f"sites: [{{name: wiki.demo.test, service: wiki, allow: any, login: {{users: {{bob: {digest}, alice: {digest}}}}}}}]")
+        cluster.cli("control-1", "site", "apply", cluster.dir / "sites.yaml")
+        until("a client without a password is refused", lambda: demo.http_get(cluster.net + "21", "/", "wiki.demo.test")[0] == 401)
+        open_page(browser, cluster.url)
+        wait_for_text(browser, "sites", "with the password of alice, bob")
+        assert digest not in browser.text("#sites") and "login unavailable" not in browser.text("#sites")
+
+
 def test_a_login_works_and_its_missing_location_is_an_error(browser):
     with running_demo() as cluster:
         for service, port, statuses in ("wiki", 8081, [200]), ("sso", 8082, [401]):
