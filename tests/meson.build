@@ -8,8 +8,8 @@
 #   slow                 integration                full                   several seconds of CPU time without sanitizers
 #   corpus                                          integration            the saved inputs of the fuzzers
 #   plain                integration                                       needs Debian's nginx, or measures time
-#   plain_simulations    integration                                       more seeds, and the planted bugs
-#   full_simulations     full                                              many seeds
+#   plain_simulations    integration                                       more seeds, and planted bugs
+#   full_simulations     full                                              many seeds, and sim_planted
 #   long_simulations     soak                                              thousands of seeds, or of nodes
 #
 # A test that needs the machine to itself sets `is_parallel: false`. The runner does not support `should_fail`.

@@ -48,7 +48,8 @@ def list_programs(build, suites, may_retry=True):
     return checks
 
 
-def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, may_retry=True, label=None, nginx_build=None):
+def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, may_retry=True, label=None, nginx_build=None,
+                         finds_command_leaks=True):
     """Returns a check whose followers are the batches of the Python tests that match a marker expression. Several
     collections for one build need different labels. `nginx_build` replaces `build` for nginx and its modules."""
     label = label or build
@@ -58,6 +59,8 @@ def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, may_retry=T
         environment["HIVEMIND_NGINX_BUILD"] = nginx_build
     if build == SANITIZED:
         environment["HIVEMIND_PLAIN_BUILD"] = str(pathlib.Path(PLAIN).resolve())
+    if not finds_command_leaks:
+        environment["HIVEMIND_SKIP_COMMAND_LEAKS"] = "1"
 
     def list_batches():
         return [Check(f"{label} {batch['name']}", [*PYTEST, "-m", markers, *batch["tests"]],
@@ -158,7 +161,7 @@ def list_integration_checks(is_full=False):
         nginx_markers = "not long"
 
     def list_tests(build, markers, suites):
-        return [collect_python_tests(build, f"{markers} and not long"), *list_programs(build, suites)]
+        return [collect_python_tests(build, f"{markers} and not long", finds_command_leaks=is_full), *list_programs(build, suites)]
 
     return [*list_builds("full" if is_full else "tests", lambda: list_tests(PLAIN, plain_markers, plain_suites),
                          lambda: [collect_sanitized_nginx_tests(nginx_markers)],

@@ -95,4 +95,4 @@ sim_planted = executable('sim_planted', sim_sources, 'planted.c', '../unit/log/r
   planted.process(sim_planted_sources, preserve_path_from: meson.project_source_root()),
   c_args: '-DHM_PLANTED', link_args: sim_link, dependencies: [node, output, names, sim_deps])
 plain_tests += [sim, sim_planted, scale]
-test('sim_planted', sim_planted, args: ['--planted'], suite: 'plain_simulations', timeout: 240)
+test('sim_planted', sim_planted, args: ['--planted'], suite: 'full_simulations', timeout: 240)

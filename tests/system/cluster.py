@@ -1,6 +1,7 @@
 """Clusters of real nodes for tests, with free ports and conditions that have a deadline."""
 
 import atexit
+import contextvars
 import functools
 import hashlib
 import json
@@ -23,6 +24,9 @@ DEADLINE_S = 20
 BACKS_OFF = "HIVEMIND_BACK_OFF" in os.environ  # not in benches, which measure times by until()
 HIVEMIND = BUILD / "bin" / "hivemind"
 ENVIRONMENT = {"UBSAN_OPTIONS": "halt_on_error=1", "PATH": os.environ.get("PATH", "/usr/bin:/bin"), "LC_ALL": "C"}
+# The search for leaks is two fifths of the CPU time of a short command. Daemons are always searched.
+COMMAND_ENVIRONMENT = {"LSAN_OPTIONS": "detect_leaks=0"} if "HIVEMIND_SKIP_COMMAND_LEAKS" in os.environ else {}
+is_polling = contextvars.ContextVar("is_polling", default=False)
 
 
 def corrupt_byte(data, offset):
@@ -45,13 +49,16 @@ def backoff_seconds(waited_s, check_cpu_s):
 
 def until(what, check, seconds=DEADLINE_S):
     """Calls `check` until its result is true, and returns that result. `what` names the condition in the
-    failure after `seconds`. With BACKS_OFF the pauses grow with the wait."""
+    failure after `seconds`. With BACKS_OFF the pauses grow with the wait. Only the commands of the first call have
+    sanitizers."""
     start = time.monotonic()
+    context = contextvars.copy_context()
     while True:
         cpu_before = children_cpu_seconds()
-        result = check()
+        result = context.run(check)
         if result:
             return result
+        context.run(is_polling.set, True)
         waited = time.monotonic() - start
         assert waited < seconds, f"not within {seconds} s: {what} (last: {result!r})"
         time.sleep(0.02 + backoff_seconds(waited, children_cpu_seconds() - cpu_before))
@@ -89,7 +96,9 @@ def free_ports(count):
 
 def hivemind(*arguments, env=None, timeout=30, program=None):
     """Runs a command of the program to its end and returns the finished process."""
-    return subprocess.run([str(program or HIVEMIND), *map(str, arguments)], env={**ENVIRONMENT, **(env or {})},
+    if is_polling.get() and not env:  # an environment can name modules with sanitizers
+        program = without_sanitizers(program)
+    return subprocess.run([str(program or HIVEMIND), *map(str, arguments)], env={**ENVIRONMENT, **COMMAND_ENVIRONMENT, **(env or {})},
                           capture_output=True, text=True, timeout=timeout, stdin=subprocess.DEVNULL,
                           check=False)
 

@@ -37,8 +37,8 @@ foreach subject : [
 endforeach
 
 # These programs simulate large clusters or long periods, and are in the suite `slow`.
-slow_unit_tests = ['catalog_growth', 'cluster_bootstrap', 'lite_hosts', 'node_events', 'node_leave', 'permissions', 'quotas',
-  'secure_images', 'unresponsive_grace']
+slow_unit_tests = ['catalog_growth', 'cluster_bootstrap', 'comparison_work', 'journal', 'lite_hosts', 'node_events', 'node_leave',
+  'permissions', 'quotas', 'secure_images', 'secure_members', 'state', 'unresponsive_grace']
 
 # The tests' own code is not optimized, because optimizing it takes longer than running it.
 foreach t : unit_tests

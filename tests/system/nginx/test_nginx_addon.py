@@ -52,6 +52,7 @@ def check_compiler_commands(output):
     assert len(set(hardened.values())) == len(sources)
 
 
+@pytest.mark.full
 @pytest.mark.no_coverage
 @pytest.mark.slow
 def test_modules_serve_a_site():
