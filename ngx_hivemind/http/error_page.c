@@ -47,7 +47,7 @@ static void write_page(ngx_http_request_t *r, ngx_str_t message, struct hm_buf *
                   "<meta charset=\"utf-8\">\n"
                   "<meta name=\"viewport\" content=\"width=device-width\">\n"
                   "<title>%u %s</title>\n"
-                  "<style>html { color-scheme: light dark; font-family: sans-serif }\n"
+                  "<style>html { color-scheme: light dark; font-family: sans-serif } "
                   "body { max-width: 36em; margin: 4em auto; padding: 0 1em }</style>\n"
                   "<h1>%u %s</h1>\n"
                   "<p>%s</p>\n",
