@@ -1,10 +1,13 @@
 #include "ngx_hivemind/http/request_log_file.h"
 
+#include "ngx_hivemind/http/request_log_line.h"
 #include "ngx_hivemind/http/temp_files.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
 static constexpr size_t BUFFER_BYTES = 64 << 10;
 static constexpr ngx_msec_t FLUSH_MS = 1000;
+/* With daily rotation, the first line is from today or yesterday, in any time zone. */
+static constexpr time_t ROTATED_AGE_MAX_S = 3 * 24 * 3600;
 
 /* Otherwise nginx would create the file with mode 0644, and every user could open it. */
 static void create_file(const struct ngx_http_hivemind_log_file *file)
@@ -26,13 +29,26 @@ static void share_fault(const struct ngx_http_hivemind_log_file *file,
     }
 }
 
+/* A busy site can exceed the size limit between two rotations. */
+static bool is_rotated(const struct ngx_http_hivemind_log_file *file)
+{
+    const int fd = open((const char *)file->path.data, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    char line[32] = {};
+    const bool is_read = read(fd, line, sizeof line - 1) > 0;
+    close(fd);
+    return is_read && ngx_time() - ngx_http_hivemind_read_log_day(line) < ROTATED_AGE_MAX_S;
+}
+
 static enum hm_request_log_fault check_room(const struct ngx_http_hivemind_log_file *file,
                                             off_t size)
 {
     struct stat status;
     struct statvfs disk;
     if (file->is_default && fstat(file->opened->fd, &status) == 0 &&
-        (uint64_t)status.st_size >= HM_REQUEST_LOG_BYTES_MAX) {
+        (uint64_t)status.st_size >= HM_REQUEST_LOG_BYTES_MAX && !is_rotated(file)) {
         return HM_REQUEST_LOG_SIZE_LIMIT;
     }
     if (file->is_regular && fstatvfs(file->opened->fd, &disk) == 0 &&

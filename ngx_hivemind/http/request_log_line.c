@@ -19,6 +19,7 @@ static_assert(PATH_BYTES_MAX + 2 * NAME_BYTES_MAX + 8 * WORD_BYTES_MAX + FRAME_B
               NGX_HIVEMIND_LOG_LINE_BYTES_MAX);
 static_assert(NGX_HTTP_HIVEMIND_ID_BYTES_MAX <= WORD_BYTES_MAX && HM_NAME_MAX <= WORD_BYTES_MAX);
 
+#define LINE_START             "{\"time\":\""
 #define PUT_LITERAL(out, text) ngx_cpymem(out, text, sizeof text - 1)
 
 static inline bool is_plain(u_char byte)
@@ -160,7 +161,7 @@ u_char *ngx_http_hivemind_write_log_line(ngx_http_request_t *r, u_char *out)
         (now->sec - r->start_sec) * 1000 + ((int64_t)now->msec - (int64_t)r->start_msec);
     const uint64_t duration_ms = (uint64_t)ngx_max(elapsed_ms, 0); /* the clock can be set back */
 
-    out = put_time(PUT_LITERAL(out, "{\"time\":\""), now->msec);
+    out = put_time(PUT_LITERAL(out, LINE_START), now->msec);
     out = ngx_cpymem(PUT_LITERAL(out, "\",\"id\":\""), id.data, id.len);
     *out++ = '"';
     out = put_request(out, r);
@@ -172,4 +173,10 @@ u_char *ngx_http_hivemind_write_log_line(ngx_http_request_t *r, u_char *out)
                                 : PUT_LITERAL(out, "null");
     out = put_number(PUT_LITERAL(out, ",\"duration_ms\":"), duration_ms);
     return PUT_LITERAL(put_other_id(out, r, id), "}\n");
+}
+
+time_t ngx_http_hivemind_read_log_day(const char *line)
+{
+    struct tm day = {};
+    return strptime(line, LINE_START "%Y-%m-%d", &day) ? timegm(&day) : 0;
 }

@@ -3,7 +3,8 @@
 
 #include <stdint.h>
 
-/* The default file, beside nginx's error log, and the size at which that file stops growing. */
+/* The default file, beside nginx's error log, and the size at which that file stops growing unless
+ * it is rotated. */
 #define HM_REQUEST_LOG_FILE "hivemind-requests.log"
 constexpr uint64_t HM_REQUEST_LOG_BYTES_MAX = 1u << 30;
 
@@ -24,9 +25,10 @@ static const struct {
     const char *cause;
     const char *remedy;
 } hm_request_log_faults[HM_REQUEST_LOG_FAULT_COUNT] = {
-    [HM_REQUEST_LOG_SIZE_LIMIT] = {"size_limit", HM_REQUEST_LOG_FILE " has reached 1 GiB",
-                                   "Rotate the file, for example with logrotate, or name a file "
-                                   "without a limit in `hivemind_request_log`"},
+    [HM_REQUEST_LOG_SIZE_LIMIT] =
+        {"size_limit", HM_REQUEST_LOG_FILE " has reached 1 GiB",
+         "Rotate the file daily, for example with logrotate, or name a file "
+         "without a limit in `hivemind_request_log`"},
     [HM_REQUEST_LOG_DISK_FULL] = {"disk_full", "the disk is almost full",
                                   "Free space on that disk"},
     [HM_REQUEST_LOG_WRITE_FAILED] = {"write_failed", "a write has failed",

@@ -157,6 +157,11 @@ def test_rotations_and_reloads_lose_no_line(proxy):
 
 
 def test_the_default_file_stops_at_its_limit_until_it_is_rotated(proxy):
+    assert proxy.find(proxy.send())
+    os.truncate(proxy.log, 1 << 30)
+    proxy.send()
+    until("a file of today passes the limit", lambda: proxy.log.stat().st_size > 1 << 30)
+    proxy.log.write_text('{"time":"2020-01-01T12:00:00.000+00:00"}\n')
     os.truncate(proxy.log, 1 << 30)
     proxy.send()
     until("the node reports the limit", lambda: proxy.get_fault() == "size_limit")
