@@ -1,4 +1,4 @@
-"""Measures the CPU time per request of nginx with the generated configuration, beside a static nginx and HAProxy.
+"""Measures the CPU time per request of nginx with the generated configuration, beside a static nginx, HAProxy and Caddy.
 
 Each proxy has one worker, and all proxies use the same backends. The proxies receive their load at the same time and on the same
 core, so the scheduler interleaves them, and a change in the machine's speed affects all of them alike. A figure is the median of
@@ -7,29 +7,22 @@ several rounds. It includes the user and the system time of all processes of a p
 import argparse
 import concurrent.futures
 import contextlib
-import dataclasses
 import itertools
 import os
-import pathlib
-import re
 import resource
 import socket
 import ssl
-import statistics
 import subprocess
 
 import namespaces
 from cluster import DEADLINE_S, Cluster, hivemind, until
 from figures import Figures
-from nginx_program import nginx_command
-from processes import cpu_seconds
+from proxy_caddy import SHOP, ZONE, add_caddy_rows
+from proxy_load import CONNECTIONS, CONNECTIONS_MAX, EVENTS, Candidate, as_candidate, measure_together, send_requests, start_nginx, start_server
 from site_cluster import GeneratedProxy
 from site_file import apply, site
 
-ZONE = "corp.internal"
-SHOP, WIKI = f"shop.{ZONE}", f"wiki.{ZONE}"
-CONNECTIONS = 32
-CONNECTIONS_MAX = 4096  # of each proxy and of the backends
+WIKI = f"wiki.{ZONE}"
 HANDSHAKES_PER_ROUND = 500
 SITES_PER_COMMIT = 1000
 # Each site has its own list of 200 networks, and the client's address is the last.
@@ -42,15 +35,6 @@ BUSY_SERVICES = {f"app-{number}": 7000 + number for number in range(250)}
 STATIC_PORTS, HAPROXY_PORTS = (8080, 8443), (9080, 9443)  # HTTP and HTTPS
 
 TLS_PROTOCOLS = "ssl_protocols TLSv1.2 TLSv1.3;"
-EVENTS = f"events {{ worker_connections {CONNECTIONS_MAX}; }}"
-NGINX_CONFIG = """
-daemon off; user root; pid %(path)s.pid; error_log stderr; %(events)s
-http {
-    access_log off;
-    client_body_temp_path %(path)s.t; proxy_temp_path %(path)s.t; fastcgi_temp_path %(path)s.t; uwsgi_temp_path %(path)s.t; scgi_temp_path %(path)s.t;
-    %(http)s
-}
-"""
 STATIC_SETTINGS = """
     %(protocols)s ssl_certificate %(certificate)s; ssl_certificate_key %(certificate)s;
     server_names_hash_max_size 4096;
@@ -79,46 +63,6 @@ frontend sites
     http-request set-header X-Forwarded-Proto %%[ssl_fc,iif(https,http)]
     use_backend %%[req.hdr(host),lower,map(%(map)s,shop)]
 """
-# A script for wrk, which requests the hosts in its arguments in turn.
-WRK_SCRIPT = """
-local requests, position = {}, 0
-function init(hosts)
-    for index, host in ipairs(hosts) do requests[index] = wrk.format("GET", "/", {Host = host}) end
-end
-function request()
-    position = position % #requests + 1
-    return requests[position]
-end
-"""
-
-
-@dataclasses.dataclass
-class Candidate:
-    """A running proxy."""
-    process: subprocess.Popen
-    http_port: int
-    tls_port: int
-
-    def read_cpu_seconds(self):
-        pid = self.process.pid
-        return cpu_seconds([pid, *pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()])
-
-
-def is_listening(port):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
-def start_server(stack, command, port):
-    process = stack.enter_context(subprocess.Popen(command))
-    stack.callback(process.terminate)
-    until(f"{command[0]} listens", lambda: is_listening(port))
-    return process
-
-
-def start_nginx(stack, path, http_block, port):
-    path.write_text(NGINX_CONFIG % {"path": path, "events": EVENTS, "http": http_block})
-    return start_server(stack, nginx_command("stderr", "-c", path), port)
 
 
 def start_backends(stack, directory):
@@ -175,10 +119,6 @@ def start_generated_nginx(stack, cluster):
     return proxy
 
 
-def as_candidate(proxy):
-    return Candidate(proxy.process, proxy.values["http"], proxy.values["tls"])
-
-
 def create_certificate(directory):
     """Returns a file with a wildcard certificate and its key."""
     path = directory / "wildcard.pem"
@@ -189,20 +129,11 @@ def create_certificate(directory):
 
 
 class Clients:
-    """The load generators. send_requests() and send_handshakes() return the number of requests, all of which must succeed."""
+    """TLS clients. send_handshakes() returns the number of requests, all of which must succeed."""
 
-    def __init__(self, directory, certificate):
-        self.script = directory / "hosts.lua"
-        self.script.write_text(WRK_SCRIPT)
+    def __init__(self, certificate):
         self.context = ssl.create_default_context(cafile=certificate)
         self.names = itertools.cycle(TLS_NAMES)
-
-    def send_requests(self, candidate, hosts):
-        report = subprocess.run(["wrk", "--threads", "1", "--connections", str(CONNECTIONS), "--duration", "2s", "--timeout", "10s",
-                                 "--script", self.script, f"http://127.0.0.1:{candidate.http_port}", "--", *hosts],
-                                check=True, capture_output=True, text=True).stdout
-        assert "Non-2xx" not in report and "Socket errors" not in report, report
-        return int(re.search(r"(\d+) requests in", report)[1])
 
     def send_tls_request(self, candidate, name):
         """Sends one request on a new connection, with a full handshake."""
@@ -226,32 +157,20 @@ class Clients:
         return True
 
 
-def measure_together(rounds, *loads):
-    """Each load is a candidate, a function that sends requests, and further arguments of that function. Returns the
-    microseconds of CPU time per request for each load."""
-    def measure(load):
-        candidate, send, *arguments = load
-        before = candidate.read_cpu_seconds()
-        count = send(candidate, *arguments)
-        return 1e6 * (candidate.read_cpu_seconds() - before) / count
-
-    with concurrent.futures.ThreadPoolExecutor(len(loads)) as pool:
-        results = [list(pool.map(measure, loads)) for _ in range(rounds)]
-    return [statistics.median(column) for column in zip(*results)]
-
-
-def run_workloads(stack, rounds):
+def run_workloads(stack, rounds, caddy):
     cluster = stack.enter_context(Cluster())
     certificate = create_certificate(cluster.dir)
-    clients = Clients(cluster.dir, certificate)
+    clients = Clients(certificate)
     start_backends(stack, cluster.dir)
     static = start_static_nginx(stack, cluster.dir, certificate)
     haproxy = start_haproxy(stack, cluster.dir, certificate)
     node = start_node(cluster)
     proxy = start_generated_nginx(stack, cluster)
     generated = as_candidate(proxy)
+    caddy_version = subprocess.run([caddy, "version"], check=True, capture_output=True, text=True).stdout.split()[0]
     figures = Figures("All processes run on one core.",
-                      f"Each proxy has one worker or thread, no access log, and a limit of {CONNECTIONS_MAX} connections.",
+                      f"Each proxy has one worker or thread, and nginx and HAProxy have a limit of {CONNECTIONS_MAX} connections.",
+                      f"In the rows beside Caddy {caddy_version}, Hivemind writes its request log, and Caddy writes its access log. No other row has a log.",
                       "The static nginx has `keepalive 64` in the upstream of each service, and HAProxy has `http-reuse always`.",
                       "The static nginx checks no login and no allowlist.",
                       "TLS uses version 1.3, an ECDSA certificate with P-256, and OpenSSL without its configuration file.")
@@ -261,19 +180,19 @@ def run_workloads(stack, rounds):
         if haproxy_value:
             figures.add(name, value, "µs", peer="HAProxy", peer_value=haproxy_value)
 
-    loads = [(candidate, clients.send_requests, [SHOP]) for candidate in (generated, static, haproxy)]
+    loads = [(candidate, send_requests, [SHOP]) for candidate in (generated, static, haproxy)]
     add_rows("one site", *measure_together(rounds, *loads), goal=1.25)
 
     hosts = [f"{name}.{ZONE}" for name in BUSY_SERVICES]
-    loads = [(candidate, clients.send_requests, hosts) for candidate in (generated, static, haproxy)]
+    loads = [(candidate, send_requests, hosts) for candidate in (generated, static, haproxy)]
     add_rows(f"{len(hosts)} busy services", *measure_together(rounds, *loads), goal=1.25)
 
     apply(node, site(WIKI, "wiki", login={"service": "sso", "path": "/check"}))
-    loads = [(generated, clients.send_requests, [WIKI]), (static, clients.send_requests, [SHOP])]
+    loads = [(generated, send_requests, [WIKI]), (static, send_requests, [SHOP])]
     add_rows("login whose answer has a body", *measure_together(rounds, *loads), goal=2.3)
 
     apply(node, *(site(name, "office", allow=networks) for name, networks in ALLOWLISTS.items()))
-    loads = [(generated, clients.send_requests, list(ALLOWLISTS)), (static, clients.send_requests, [SHOP])]
+    loads = [(generated, send_requests, list(ALLOWLISTS)), (static, send_requests, [SHOP])]
     add_rows(f"allowlist of 200 networks, {len(ALLOWLISTS)} sites", *measure_together(rounds, *loads), goal=1.5)
 
     for first in range(0, len(TLS_NAMES), SITES_PER_COMMIT):
@@ -282,12 +201,15 @@ def run_workloads(stack, rounds):
     until("nginx serves the certificate", lambda: clients.trusts(generated))
     loads = [(candidate, clients.send_handshakes) for candidate in (generated, static, haproxy)]
     add_rows(f"TLS handshake and request, {len(TLS_NAMES)} names", *measure_together(rounds, *loads), goal=1.25)
+
+    add_caddy_rows(figures, rounds, caddy, static, SHOP_PORTS)
     return figures
 
 
 def main():
     parser = argparse.ArgumentParser(prog="bench proxy_cpu", description=__doc__)
     parser.add_argument("--rounds", type=int, default=5, help="measurements of each workload (default: 5)")
+    parser.add_argument("--caddy", metavar="PROGRAM", default="caddy", help="the program of Caddy, such as conda-forge's (default: caddy)")
     parser.add_argument("--json", metavar="FILE", help="also write the results to this file")
     options = parser.parse_args()
     namespaces.enter()
@@ -296,7 +218,7 @@ def main():
     _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(files_max, 4 * CONNECTIONS_MAX), files_max))
     with contextlib.ExitStack() as stack:
-        figures = run_workloads(stack, options.rounds)
+        figures = run_workloads(stack, options.rounds, options.caddy)
     print(figures.table())
     if options.json:
         figures.write(options.json)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# proxy_cpu.sh [--rounds N] [--json FILE]: compares the CPU time per request of the generated nginx configuration with a static
-# nginx and with HAProxy; see proxy_cpu.py. Requires root, for a network namespace. $HIVEMIND_BUILD selects another build.
-# packages: haproxy openssl wrk
+# proxy_cpu.sh [--caddy PROGRAM] [--rounds N] [--json FILE]: compares the CPU time per request of the generated nginx configuration with a
+# static nginx, HAProxy and Caddy; see proxy_cpu.py. Requires root, for a network namespace. $HIVEMIND_BUILD selects another build.
+# packages: caddy haproxy openssl wrk
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # A machine's own OpenSSL settings can select a slow key exchange, which would hide all other costs of a handshake.
