@@ -40,6 +40,7 @@ pytestmark = [
 ]
 
 PACKAGES = machine.BUILD / "packages"
+STYLE_SHEET = "body { color: black }\n" * 100
 
 
 def fetch_packages(*packages):
@@ -131,6 +132,11 @@ def test_quick_start_works_as_written():
         until("the name no longer resolves", lambda: not is_answered(host, "www.home.arpa"))
 
 
+def read_password(output):
+    """Returns the password and the digest that `hivemind password alice` has printed."""
+    return re.search(r"only once: (\S+)", output)[1], re.search(r"alice: (pw1-\S+)", output)[1]
+
+
 def test_the_cluster_of_the_readme_works_as_written():
     with Recipe("README", "A real cluster") as recipe, machine.Machine("m1", "10.9.0.1") as one, machine.Machine("m2", "10.9.0.2") as two:
         recipe.next("sh")  # test_packages.py builds and installs the packages
@@ -145,13 +151,14 @@ def test_the_cluster_of_the_readme_works_as_written():
         announce = recipe.next("sh")
         assert f"add a service:   {announce}" in output, output
         two.run(announce)
-        recipe.run(one)
-        assert recipe.run(one) == "web on m2\n"
+        password, digest = read_password(one.run("set -e\n" + recipe.next("sh").replace("--private-ca", "--private-ca --yes")).stdout)
+        one.run(recipe.next("sh").replace("DIGEST", digest))
+        request = recipe.next("sh").strip()
+        until("the site has HTTPS", lambda: one.run(f"{request.replace('alice', f'alice:{password}')} || true").stdout == "web on m2\n")
         for host in one, two:
             assert is_answered(host, "www.home.arpa")
-            request = f"curl -s -o /dev/null -w '%{{http_code}}' -H 'Host: www.home.arpa' http://{host.address}/admin"
-            assert one.run(request).stdout == "200"
-            assert one.run(f"{request} -H 'X-Forwarded-For: 198.51.100.9'").stdout == "403"
+            refused = request.replace("alice", "alice:wrong").replace("localhost", host.address)
+            until("each nginx asks for the password", lambda: "401 Unauthorized" in one.run(f"{refused} || true").stdout)
 
 
 def test_home_server_guide_works_as_written():
@@ -255,6 +262,7 @@ def import_web_image(host, name, port):
     """Creates an image whose web server returns the name of the image for / and for /admin/."""
     for page in "index.html", "admin/index.html":
         host.write(f"/root/{port}/www/{page}", name)
+    host.write(f"/root/{port}/www/site.css", STYLE_SHEET)
     host.run(f"cp /bin/busybox /root/{port} && tar -C /root/{port} -c . | "
              f"""podman import --change 'CMD ["/busybox", "httpd", "-f", "-p", "{port}", "-h", "/www"]' - {name}""")
 
@@ -277,54 +285,52 @@ def test_caddy_and_traefik_guide_works_as_written():
         host.run("systemctl start podman.socket")
         import_web_image(host, "shop:7", 80)
         import_web_image(host, "api:3", 8000)
-        host.write("/srv/www/static/css/site.css", "body { color: black }\n" * 20)
+        host.write("/srv/www/static/css/site.css", STYLE_SHEET)
 
         recipe.run(host)
         host.write("/root/corp/compose.yaml", recipe.next("yaml"))
         host.run("cd /root/corp && DOCKER_HOST=unix:///run/podman/podman.sock docker-compose up -d", timeout=120)
-        host.write("/sites.yaml", recipe.next("yaml"))
-        apply_and_request = recipe.next("sh")  # follows the two recipes, as step 4 says
-        host.write("/etc/nginx/conf.d/files.conf", recipe.next("nginx"))
+        host.run("systemd-run /bin/busybox httpd -f -p 127.0.0.1:3000 -h /root/8000/www")
         recipe.run(host)
-        set_password = recipe.next("sh")
-        for password in "wrong", "long secret":  # the second run replaces the first password
-            host.run(f"set -e\n{set_password}", text=f"{password}\n{password}\n")
-        host.write("/etc/nginx/conf.d/password.conf", recipe.next("nginx"))
-        recipe.run(host)
+        password, digest = read_password(recipe.run(host))
+        host.write("/sites.yaml", recipe.next("yaml").replace("DIGEST", digest))
         until("all services are served", lambda: {one["service"] for one in read(host, "services") if one["served"]} >= {
-            "shop", "api", "files", "password"})
-        assert host.run(f"set -e; cd /\n{apply_and_request}").stdout.endswith("shop:7")
+            "shop", "api", "files", "tool"})
+        assert host.run(f"set -e; cd /\n{recipe.next('sh')}").stdout.endswith("shop:7")
 
         assert request("/api/").endswith("api:3")
         assert "Location: http://example.com/cart\n" in request("/cart", site="www.example.com")
         assert "color: black" in request("/static/css/site.css")
-        assert "Location: /static/css/\n" in request("/static/css")
-        assert 'WWW-Authenticate: Basic realm="Restricted"' in request("/admin/")
+        assert "Content-Encoding: gzip" in request("/static/css/site.css", "--compressed")
+        assert request("/", site="tool.example.com").endswith("api:3")
+        assert "WWW-Authenticate: Basic" in request("/admin/")
         for path in "/admin/", "/ADMIN/", "//admin/", "/%61dmin/":
             assert status_of(path) in (400, 401) and status_of(path, "-u alice:wrong") in (400, 401), path
-        assert request("/admin/", "-u 'alice:long secret'").endswith("shop:7")
-        for port in 8081, 8082:
-            assert fetch(host, "example.com", port)[0] == 403, "a client must not bypass the proxy"
+        assert request("/admin/", f"-u alice:{password}").endswith("shop:7")
+        until("the log has the site", lambda: '"site":"tool.example.com"' in host.read("/var/log/nginx/hivemind-requests.log"))
 
-        for section, file in ("Compress responses", "hivemind.d/compression.conf"), ("Log the host name", "conf.d/request-log.conf"):
-            with Recipe("customize-nginx", section) as directives:
-                host.write(f"/etc/nginx/{file}", directives.next("nginx"))
-        assert "Content-Encoding" not in request("/static/css/site.css", "--compressed")
+        with Recipe("customize-nginx", "Compress responses") as directives:
+            host.write("/etc/nginx/hivemind.d/compression.conf", directives.next("nginx"))
+        assert "Content-Encoding" not in request("/site.css", "--compressed")
         host.run("nginx -t && systemctl reload nginx")
-        until("style sheets are compressed", lambda: "Content-Encoding: gzip" in request("/static/css/site.css", "--compressed"))
-        until("the log has the host name", lambda: '"site":"example.com"' in host.read("/var/log/nginx/hivemind-requests.log"))
+        until("an application's style sheet is compressed", lambda: "Content-Encoding: gzip" in request("/site.css", "--compressed"))
 
+        with Recipe("login", "Keep existing passwords") as service:
+            set_password = service.next("sh")
+            for chosen in "wrong", "long secret":  # the second run replaces the first password
+                host.run(f"set -e\n{set_password}", text=f"{chosen}\n{chosen}\n")
+            host.write("/etc/nginx/conf.d/password.conf", service.next("nginx"))
+            service.run(host)
+        assert fetch(host, "example.com", 8082)[0] == 403, "a client must not bypass the proxy"
         host.write("/etc/nginx/conf.d/whoami.conf", "server { listen 8083; hivemind_site_rules off; return 200 user=$http_remote_user; }")
         host.run("systemctl reload nginx && hivemind announce whoami 8083 && hivemind site apply -",
                  text="sites: [{name: me.example.com, service: whoami, allow: any, login: {service: password, path: /check-password}}]")
         until("the application receives the user name",
               lambda: request("/", "-u 'alice:long secret' -H 'Remote-User: root'", "me.example.com").endswith("user=alice"))
-
         host.run("hivemind withdraw password")
-        assert status_of("/admin/", "-u 'alice:long secret'") == 502 and status_of("/") == 200
-        host.write("/srv/www/index.html", "public")
-        host.run("hivemind announce password 8081")
-        assert status_of("/admin/") == 502, "a wrong port admits no client"
+        assert " 502 " in request("/", "-u 'alice:long secret'", "me.example.com")
+        host.run("hivemind announce password 8084 --to 127.0.0.1:3000 --wait-healthy")
+        assert " 502 " in request("/", site="me.example.com"), "a wrong port admits no client"
 
 
 def test_prometheus_guide_works_as_written():
