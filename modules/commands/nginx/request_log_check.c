@@ -15,8 +15,8 @@ void hm_check_nginx_request_log(struct hm_doctor *doctor)
     if (code == nullptr) { /* with --socket, the examined node can be the nginx node itself */
         code = hm_doctor_status_field(doctor, HM_REQUEST_LOG_STATUS_FIELD);
     }
-    const auto fault = HM_FIND(hm_request_log_faults, HM_REQUEST_LOG_FAULT_COUNT, row,
-                               code && row->code && strcmp(row->code, code) == 0);
+    auto fault = HM_FIND(hm_request_log_faults, HM_REQUEST_LOG_FAULT_COUNT, row,
+                         code && row->code && strcmp(row->code, code) == 0);
     if (fault == nullptr) {
         return;
     }
