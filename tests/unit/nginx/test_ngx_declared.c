@@ -228,7 +228,7 @@ TEST(a_withdrawn_name_of_a_paused_service_keeps_its_route)
     assert_int_equal(write_record(world, HM_SCOPE_PAUSES, "shop", "5000 - "), HM_OK);
     assert_false(is_closed(&proxy, HM_ROUTE_VHOST, SHOP));
     assert_string_equal(proxy.site.declaration.service.text, "shop");
-    const struct hm_change resumption = {hm_name_of(HM_SCOPE_PAUSES), hm_bytes_of_text("shop")};
+    struct hm_change resumption = {hm_name_of(HM_SCOPE_PAUSES), hm_bytes_of_text("shop")};
     assert_int_equal(
         apply(world, &HM_MSG(request_write, .changes = &resumption, .changes_count = 1)), HM_OK);
     publish(&proxy);
