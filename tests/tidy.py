@@ -237,6 +237,7 @@ FOREIGN_PHRASES = {
 }
 
 README_HEADINGS = ["Description", "Configuration", "Commands", "Metrics", "Examples"]
+README_OPTIONAL_HEADINGS = ["Commands", "Metrics"]
 
 FUNCTION_LINES_MAX = 100  # aim at 70
 FILE_LINES_MAX = 900      # aim at 400
@@ -675,8 +676,10 @@ def module_readmes(tree):
         if re.fullmatch(MODULE_FOLDER + r"/meson\.build", path) and re.search(r"^(module|plugin) = ", text, re.M):
             readme = path.replace("meson.build", "README.md")
             prose = re.sub(r"^```.*?^```", "", tree.text.get(readme, ""), flags=re.M | re.S)
-            if re.findall(r"^## (.*)", prose, re.M) != README_HEADINGS:
-                yield f"{readme}: must have exactly these second-level headings: {', '.join(README_HEADINGS)}"
+            headings = re.findall(r"^## (.*)", prose, re.M)
+            if headings != [name for name in README_HEADINGS if name in headings or name not in README_OPTIONAL_HEADINGS]:
+                yield (f"{readme}: must have these second-level headings: {', '.join(README_HEADINGS)}; "
+                       f"omit {' or '.join(README_OPTIONAL_HEADINGS)} if the module has none")
 
 
 def read_dns_plugins(tree):

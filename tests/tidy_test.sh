@@ -54,7 +54,7 @@ END
     printf 'int nginx_key;\n' >"$tree/core/state/exception.h"
     mkdir -p "$tree/modules/roles/good/tests"
     printf 'module = {}\n' >"$tree/modules/roles/good/meson.build"
-    printf '## %s\n' Description Configuration Commands Metrics Examples >"$tree/modules/roles/good/README.md"
+    printf '## %s\n' Description Configuration Metrics Examples >"$tree/modules/roles/good/README.md"
     printf '#include "core/node/member/member.h"\n' >"$tree/modules/roles/good/tests/fixture.h"
     mkdir -p "$tree"/modules/dns/{low,high}/tests "$tree/modules/dns/unlisted" "$tree/dns_processor/adapter"
     printf "dns_plugins = {\n  'low': [],\n  'high': ['low'],\n}\n" >"$tree/modules/dns/meson.build"
@@ -174,6 +174,7 @@ planted plugin-words core/wire/advice.c 'char *text = "run hivemind store list";
 planted plugin-words core/wire/below/key.c 'int nginx_key;\n'
 planted readmes modules/roles/bare/meson.build 'module = {}\n'
 planted readmes modules/roles/good/README.md '## Notes\n'
+planted readmes modules/roles/good/README.md '## Commands\n'
 planted layers modules/roles/good/up.c '#include "modules/roles/good/tests/fixture.h"\n'
 planted unregistered modules/roles/good/tests/test_alone.c '/* A test. */\n'
 planted layers modules/dns/low/up.c '#include "modules/dns/high/high.h"\n'
