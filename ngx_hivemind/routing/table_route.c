@@ -15,8 +15,8 @@
  * unlike a host.
  *
  * A service's route ends with its index, whose offset takes the place of a virtual host's service.
- * `has_other_sites` is never read. It remains because this release loads the saved table of release
- * 1.3. */
+ * `has_other_sites` is never read. The bit remains because the saved tables of releases 2.0 and 2.1
+ * have it, and their format is unchanged. */
 enum { WORD = 4 };
 
 enum route_word {
