@@ -14,7 +14,9 @@ theme:
     primary: blue grey
 
 extra_css: [site.css]
-hooks: [docs/site_navigation.py] # adds the section "Modules"
+hooks:
+  - docs/site_navigation.py # adds the section "Modules"
+  - docs/site_search.py # removes the section "Internals" from the search
 
 markdown_extensions:
   - pymdownx.highlight
@@ -138,10 +140,10 @@ nav:
       - Where the log deviates from Raft: internals/raft.md
       - Wire format: internals/wire-format.md
       - Protocol messages: internals/protocol.md
+      - Message policy: internals/policy.md
   - Security:
       - Threat model: security/index.md
       - Authorization and revocation: security/node-keys.md
       - Limit the names of a machine: security/name-lists.md
       - Rotate the cluster key: security/rotate-cluster-key.md
       - Compromised control node: security/compromised-control-node.md
-      - Message policy: security/policy.md

@@ -57,5 +57,5 @@ test('protocol', drop_capabilities, suite: 'unit', args: [exe_wrapper, print_pro
 quick_tests += print_protocol
 
 print_policy = executable('print_policy', 'print_policy.c', dependencies: [node, io])
-test('policy_page', drop_capabilities, suite: 'unit', args: [exe_wrapper, print_policy, files('../../docs/security/policy.md')])
+test('policy_page', drop_capabilities, suite: 'unit', args: [exe_wrapper, print_policy, files('../../docs/internals/policy.md')])
 quick_tests += print_policy

@@ -1,5 +1,5 @@
-/* Prints docs/security/policy.md from the policy table. With the path of that file as its argument,
- * the program compares the two instead. */
+/* Prints docs/internals/policy.md from the policy table. With the path of that file as its
+ * argument, the program compares the two instead. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/io/os/text_file.h"
@@ -137,7 +137,7 @@ static void print_page(struct hm_buf *out)
         "This page lists who may send and receive each message. It is generated from\n"
         "`core/node/runtime/policy.def`; do not edit it. A node denies everything that the table\n"
         "does not allow. Handlers apply further checks to the content of a message, such as its\n"
-        "signatures. See the [threat model](index.md) for the resulting guarantees.\n\n"
+        "signatures. See the [threat model](../security/index.md) for the resulting guarantees.\n\n"
         "## Columns\n\n"
         "*Subject* is the field that must equal the sender's ID. *Fenced* shows whether a fenced\n"
         "node accepts the message. *Quotas* are listed under\n"

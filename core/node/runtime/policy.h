@@ -1,5 +1,5 @@
 /* The message policy: who may send each message, and who may receive it. policy.def has the rows,
- * and docs/security/policy.md is generated from them. A message without a row is denied in both
+ * and docs/internals/policy.md is generated from them. A message without a row is denied in both
  * directions. inbound_policy.c and send_policy.c enforce the policy. */
 #pragma once
 

@@ -182,6 +182,11 @@ def test_help_finds_sections_by_heading():
     assert missing.returncode == 2 and "no-topic" in missing.stderr, missing
 
 
+def test_help_searches_the_message_policy_only_on_request():
+    assert "message-policy" not in read_help("policy")
+    assert read_help("message-policy", "senders").startswith("Senders\n")
+
+
 def test_generated_references_are_help_topics():
     commands = read_help("cli")
     assert "Usage: hivemind dns key add" in commands and "--take-over" in commands

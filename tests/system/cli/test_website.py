@@ -56,7 +56,10 @@ def test_website_links_and_anchors_resolve():
         subprocess.run(["mkdocs", "build", "--strict", "--site-dir", site], cwd=ROOT, env=environment, check=True)
         assert not (broken := find_broken_links(site)), "\n".join(broken)
         assert 'href="modules/auth.html"' in (site / "index.html").read_text(encoding="utf-8"), "the modules are not in the navigation"
-        assert "Sticky sessions" in (site / "search/search_index.json").read_text(encoding="utf-8")
+        index = (site / "search/search_index.json").read_text(encoding="utf-8")
+        assert "Sticky sessions" in index
+        for page in "protocol.html", "policy.html":
+            assert (site / "internals" / page).exists() and f"/{page}" not in index, page
 
 
 def test_broken_links_are_detected():
