@@ -69,7 +69,7 @@ def check(forwarder, zone, node, backends):
     system.until("it is withdrawn", lambda: (lookup(server, name, A) or (0,))[0] == NXDOMAIN)
 
 
-def start_node(cluster, port, listen, zone, web):
+def start_node(cluster, port, listen, zone, web, *other_zones):
     """One node of every kind, whose service forwarders ask for; TTLs as short as they can be."""
     node = cluster.add("one", port, "control, dns, host", f"""
 control: {{bootstrap: true}}
@@ -80,6 +80,6 @@ dns:
     - name: {zone}
       nameservers: {{ns1: 127.0.0.1}}
       ttl: {{service: 1s, negative: 1s}}
-""").start()
+""" + "".join(f"    - name: {name}\n" for name in other_zones)).start()
     system.until("the node is healthy", node.is_healthy)
     return node

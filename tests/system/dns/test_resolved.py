@@ -16,6 +16,7 @@ import pytest
 
 import cluster as system
 from dns_forwarders import ADDRESS, ZONE, Forwarder, check, stanza, start_node
+from dnsquery import A, NOERROR, SERVFAIL, lookup
 from requirements import PATH
 
 pytestmark = pytest.mark.namespaces("net")
@@ -39,7 +40,7 @@ def find_daemon():
     pytest.skip(f"no {DAEMON}, neither unpacked by `./build.sh test` nor installed")
 
 
-def make_root(source, root):
+def make_root(source, root, dnssec):
     """What the daemon needs and nothing else: its libraries, a user, the stanza."""
     private = [str(path) for path in source.glob(LIBRARIES)]
     for path in [source / DAEMON, *(p for d in private for p in pathlib.Path(d).glob("*.so"))]:
@@ -61,13 +62,15 @@ def make_root(source, root):
     (root / "etc/passwd").write_text(f"root:x:0:0::/:\nsystemd-resolve:x:{UID}:{UID}::/:\n")
     (root / "etc/group").write_text(f"root:x:0:\nsystemd-resolve:x:{UID}:\n")
     os.chown(root / "run/systemd/resolve", UID, UID)
+    (root / "etc/systemd/resolved.conf").write_text(f"[Resolve]\nDNSSEC={dnssec}\n")
     config = root / "etc/systemd/resolved.conf.d"
     (config / "corp.conf").write_text(stanza("systemd-resolved", ADDRESS, ZONE))
     # Without /proc it does not know the host's name, which these would tell to others.
     (config / "test.conf").write_text("[Resolve]\nLLMNR=no\nMulticastDNS=no\n")
 
 
-def make_network():
+@pytest.fixture(scope="module")
+def network():
     """It asks nobody unless an interface other than loopback is up."""
     commands = ("ip link set lo up", "ip link add inner type veth peer name outer",
                 "ip link set outer up", f"ip addr add {ADDRESS}/24 dev inner",
@@ -77,20 +80,24 @@ def make_network():
         assert done.returncode == 0, (command, done.stderr)
 
 
-def test_systemd_resolved_resolves_cluster_names():
+@pytest.mark.usefixtures("network")
+@pytest.mark.parametrize("dnssec", ["no", "yes"])
+def test_systemd_resolved_resolves_cluster_names_and_keeps_its_validation(dnssec):
     source = find_daemon()
-    make_network()
     with system.Cluster() as cluster:
         root = cluster.dir / "root"
-        make_root(source, root)
+        make_root(source, root, dnssec)
         port, web, late = system.free_ports(3)
-        node = start_node(cluster, port, ADDRESS, ZONE, web)
+        node = start_node(cluster, port, ADDRESS, ZONE, web, "example.org")
         directory = cluster.dir / "resolved"
         directory.mkdir()
         forwarder = Forwarder([shutil.which("chroot", path=PATH), root, f"/{DAEMON}"], "", STUB[1],
                               directory, STUB[0])
         try:
             check(forwarder, ZONE, node, (web, late))
+            # No chain of trust shows that this public zone may be unsigned.
+            expected = SERVFAIL if dnssec == "yes" else NOERROR
+            system.until("the answer for a public name", lambda: (lookup(STUB, "web.example.org", A) or (None,))[0] == expected)
         except BaseException:
             print(f"---- systemd-resolved\n{forwarder.log.read_text()[-4000:]}", file=sys.stderr)
             raise

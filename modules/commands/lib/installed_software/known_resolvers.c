@@ -111,6 +111,8 @@ size_t hm_resolver_servers_max(enum hm_resolver_kind kind)
     return kind == HM_RESOLVER_RESOLVED ? 2 : HM_RESOLVER_SERVERS_MAX;
 }
 
+/* Does not set DNSSEC=, which applies to all names. systemd-resolved exempts the common private
+ * domains from validation. */
 static void write_resolved(const char *const *zones, size_t count, const struct hm_addr *servers,
                            size_t server_count, struct hm_buf *out)
 {
@@ -123,7 +125,7 @@ static void write_resolved(const char *const *zones, size_t count, const struct 
     for (size_t i = 0; i < count; i++) {
         hm_buf_printf(out, "%s~%s", i > 0 ? " " : "", zones[i]);
     }
-    hm_buf_append_text(out, "\nDNSSEC=no\n");
+    hm_buf_append_text(out, "\n");
 }
 
 /* Writes rebind-domain-ok too: the zone has private addresses, which --stop-dns-rebind would

@@ -210,6 +210,16 @@ TEST(reads_the_servers_of_each_resolver)
     }
 }
 
+TEST(forwarding_keeps_the_validation_of_resolved)
+{
+    static const char *const zones[] = {"corp.internal"};
+    struct hm_addr dns;
+    HM_LOCAL(hm_buf, text);
+    assert_true(hm_addr_parse("10.0.0.1", 53, &dns));
+    hm_resolver_write(HM_RESOLVER_RESOLVED, zones, 1, &dns, 1, &text);
+    assert_null(strstr(hm_buf_text(&text), "DNSSEC="));
+}
+
 TEST(forwards_zones)
 {
     expect_forward(HM_RESOLVER_RESOLVED, "10.0.0.1",
