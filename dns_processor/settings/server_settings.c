@@ -12,7 +12,8 @@
 
 static const struct hm_conf_key keys[] = {
     {"listen", HM_CONF_ADDRESS, HM_CONF_LIST, .listen_port = HM_DNS_PORT,
-     .absent = "port 53 on every non-loopback address where the port is free, except on the "
+     .absent = "port 53 on 127.0.0.1 and every non-loopback address where the port is free, except "
+               "on the "
                "bridges of containers and virtual machines",
      .help = "addresses to listen on for UDP and TCP queries; the default port is 53. An address "
              "does not have to be assigned to the machine yet"},
