@@ -138,6 +138,7 @@ nav:
       - Site keys: internals/site-keys.md
       - How the module lives inside nginx: internals/nginx-processes.md
       - Where the log deviates from Raft: internals/raft.md
+      - The federation's protocol: internals/federation.md
       - Wire format: internals/wire-format.md
       - Protocol messages: internals/protocol.md
       - Message policy: internals/policy.md
