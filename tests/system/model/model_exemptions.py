@@ -5,7 +5,7 @@ A set of permitted answers is not an exemption: the model returns such a set whe
 import time
 
 from model_names import CACHED_PAGE, matching_sites
-from model_routing import has_prefix
+from model_routing import Router, has_prefix
 
 # ---- responses ----
 
@@ -45,8 +45,12 @@ def may_have_other_aliases(earlier, router, request):
 
 
 def may_have_other_guards(earlier, router, request):
-    """Guards belong to a service, and an announcement can give an undeclared name to another service ("Guards" in sites.md)."""
-    old, new = (one.site_of(request.domain) for one in (earlier, router))
+    """Guards belong to a service, and an announcement can give an undeclared name to another service ("Guards" in sites.md).
+    A takeover also does so for a withdrawn name that nginx still keeps."""
+    old = earlier.site_of(request.domain)
+    if old not in router.owners and old in router.committed.reserved:
+        router = Router(router.state.with_withdrawn_site(old, earlier.committed))
+    new = router.site_of(request.domain)
     old_service, new_service = earlier.committed.owners.get(old), router.committed.owners.get(new)
     return old_service != new_service and any(site and one.has_guards(site) for one, site in ((earlier, old), (router, new)))
 
