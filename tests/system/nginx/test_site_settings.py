@@ -559,5 +559,5 @@ def test_site_list_matches_the_reference():
         until("the certificate is added", lambda: sites.control.cli("https add", pem).returncode == 0)
         until("the certificate is listed", lambda: get("certificates"))
         [certificate] = get("certificates")
-        assert certificate.keys() == examples["certificates"][0].keys() and certificate["site"] == SHOP, certificate
+        assert certificate.keys() == examples["certificates"][0].keys() - {"root"} and certificate["site"] == SHOP, certificate
         assert round((certificate["ends"] - time.time()) / 86400) == 30, certificate

@@ -80,7 +80,7 @@ TEST(a_list_of_containers_replaces_the_last_one)
     for (int machine = 0; machine < 2; machine++) {
         struct hm_module_ctx after;
         struct hm_host *host = hm_module_state(&ctx);
-        host->machine_start += 2 * (uint64_t)machine;
+        host->machine_start += 1000 * (uint64_t)machine; /* boot IDs are random, and far apart */
         ctx.joined = 7;
         fixture_advance(&ctx, ctx.now + 1000);
         fixture_init(&after, &hm_host_module, true);
