@@ -96,7 +96,6 @@ nav:
       - Monitoring and troubleshooting:
           - Monitoring: how-to/monitoring.md
           - Alerts without Prometheus: how-to/alerts.md
-          - Prometheus service discovery: how-to/prometheus.md
           - Web UI and HTTP API: how-to/web-ui-and-http-api.md
           - Troubleshooting: how-to/troubleshooting.md
   - Reference:
@@ -134,6 +133,7 @@ nav:
       - libhivemind: develop/libhivemind.md
   - Internals:
       - Code tour: internals/code-tour.md
+      - Design notes: internals/design-notes.md
       - How declared sites work: internals/declared-sites.md
       - Site keys: internals/site-keys.md
       - How the module lives inside nginx: internals/nginx-processes.md

@@ -155,7 +155,7 @@ BANNED = [
 ]
 
 # The query path must not include ldns, and only tests may call these parts of it
-# (docs/explanation/architecture.md, "The DNS server and ldns").
+# (docs/internals/design-notes.md, "The DNS server and ldns").
 WITHOUT_LDNS = "dns_processor/server"
 LDNS_INCLUDE = re.compile(r'^\s*#\s*include\s+[<"]ldns/', re.M)
 LDNS_UNSAFE = re.compile(r"\bldns_(wire2pkt|buffer2pkt_wire|pkt_tsig_\w+|resolver_\w+|axfr_\w+)\b")

@@ -335,7 +335,7 @@ def test_caddy_and_traefik_guide_works_as_written():
 
 def test_prometheus_guide_works_as_written():
     with contextlib.ExitStack() as stack:
-        recipe = stack.enter_context(Recipe("prometheus"))
+        recipe = stack.enter_context(Recipe("monitoring", "Discover exporters with DNS"))
         one, two = hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in (1, 2)]
         for host in hosts:
             install(host, "nginx", *["systemd-resolved"] * (host is one))
