@@ -29,14 +29,14 @@ def test_the_health_check_guide_explains_and_corrects_a_rejected_check():
     reason, url_command = read_guide("health-checks", "Set the `Host` header of a check")
     guide = (ROOT / "docs/how-to/health-checks.md").read_text()
     configured_check = re.search(r"`(check: {http: /health, host: .*})`", guide)[1]
-    tag_option = re.search(r"`(--tag 'check=.*')`", guide)[1]
+    tag = re.search(r"The tag `(check=.*)`", guide)[1]
     with GuideMachine() as machine, run_django("shop", 8080, SHOP):
         machine.run(plain_command)
         until("the report names the Host header", lambda: reason in machine.instance("web", 8080)["reason"])
         assert not machine.instance("web", 8080)["served"]
 
         machine.run(url_command)
-        machine.run(f"hivemind announce tagged 8080 {tag_option}")
+        machine.run(f"hivemind announce tagged 8080 --tag '{tag}'")
         machine.node.file.write_text(f"{machine.node.text}services: [{{name: configured, port: 8080, {configured_check}}}]\n")
         machine.node.signal(signal.SIGHUP)
         for service in "shop", "tagged", "configured":
