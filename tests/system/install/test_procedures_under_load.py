@@ -106,7 +106,8 @@ def test_upgrade_and_rollback_during_the_hold_fail_no_request(hosts):
 
 def test_rollback_after_finalization_does_not_wait_for_the_operator(hosts):
     finalize, = read_blocks(UPGRADE, "Step 6: Finalize the upgrade")
-    save, move_vip, stop, restore, start, downgrade, _ = read_blocks(UPGRADE, "After the new feature level is committed")
+    save, restore, start, downgrade, _ = read_blocks(UPGRADE, "After the new feature level is committed")
+    move_vip, stop, _, _ = read_blocks(RESTORE, "Restore a cluster that is still running")
     first, *others = hosts
     cluster = start_previous_release(hosts)
     upgrade(cluster, run_block)

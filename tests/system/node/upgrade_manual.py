@@ -120,7 +120,8 @@ class Operator:
 
     def roll_back_after_finalization(self):
         """For a cluster whose machines are all control nodes, and that has no dataset and no virtual IP."""
-        save, _, stop, restore, start, downgrade, _ = read_blocks(PAGE, "After the new feature level is committed")
+        save, restore, start, downgrade, _ = read_blocks(PAGE, "After the new feature level is committed")
+        _, stop, _, _ = read_blocks("how-to/backup-and-restore.md", "Restore a cluster that is still running")
         first, *others = self.cluster.controls
         self.run(re.sub("\n.*DATASET.*", "", save), first)
         self.run(stop, *others)
