@@ -91,6 +91,7 @@ nav:
           - nginx in a container: how-to/nginx-in-a-container.md
           - Add to an existing nginx: how-to/existing-nginx.md
           - Rolling upgrade: how-to/rolling-upgrade.md
+          - Upgrade to 3.0: how-to/upgrade-to-3.0.md
           - Upgrade nginx: how-to/upgrade-nginx.md
           - Uninstall: how-to/uninstall.md
       - Monitoring and troubleshooting:
@@ -111,6 +112,7 @@ nav:
       - Notices: reference/notices.md
       - Limits: reference/limits.md
       - Compatibility promise: reference/compatibility.md
+      - Changelog: changelog.md
       - Known issues: reference/known-issues.md
   - Explanation:
       - Architecture: explanation/architecture.md
@@ -139,6 +141,7 @@ nav:
       - How the module lives inside nginx: internals/nginx-processes.md
       - Where the log deviates from Raft: internals/raft.md
       - The federation's protocol: internals/federation.md
+      - Compatibility checks: internals/compatibility-checks.md
       - Wire format: internals/wire-format.md
       - Protocol messages: internals/protocol.md
       - Message policy: internals/policy.md

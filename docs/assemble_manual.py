@@ -3,7 +3,8 @@
        assemble_manual.py --update OUTPUT
 
 Assembles the manual for `hivemind help` and MkDocs in the directory OUTPUT. The pages and images below docs/ are
-copied with their folder structure. MODULES is a comma-separated list of folders below modules/. The README.md of the
+copied with their folder structure, and CHANGELOG.md becomes changelog.md.
+MODULES is a comma-separated list of folders below modules/. The README.md of the
 folder KIND/NAME becomes the page modules/NAME.md; a link to any other module becomes plain text.
 
 In the pages listed in REFERENCES, the text after the line MARKER is generated from the program HIVEMIND or from its
@@ -144,6 +145,7 @@ def copy_pages(output, modules):
     """Returns the files and folders that the copy depends on."""
     pages = sorted(path for path in DOCS.rglob("*") if path.suffix in SUFFIXES)
     copies = {page: output / page.relative_to(DOCS) for page in pages}
+    copies[ROOT / "CHANGELOG.md"] = output / "changelog.md"
     copies |= {folder / "README.md": output / f"modules/{name}.md" for name, folder in modules.items()}
     for page, copy in copies.items():
         copy.parent.mkdir(parents=True, exist_ok=True)
