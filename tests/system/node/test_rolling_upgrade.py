@@ -4,16 +4,14 @@ docs/how-to/rolling-upgrade.md."""
 import contextlib
 import http.client
 import json
-import subprocess
 import threading
 
 import pytest
 
 import previous_release
-import requirements
-from cluster import DEADLINE_S, ENVIRONMENT, free_ports, until
+from cluster import DEADLINE_S, free_ports, until
 from secure import run_ok, run_refused
-from upgrade_cluster import OFFICE, OUTSIDE, SETTLE_S, SITE, ZONE, UpgradeCluster
+from upgrade_cluster import OFFICE, OUTSIDE, SETTLE_S, SITE, ZONE, Containers, UpgradeCluster
 from upgrade_manual import Operator
 
 pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.slow, pytest.mark.needs("nginx_module")]
@@ -122,33 +120,6 @@ def read_releases(cluster):
 
 
 # ---- dedicated control nodes ----
-
-class Containers:
-    """A container engine with one container on the machine of `host`, and the reader of its labels."""
-
-    def __init__(self, cluster, host):
-        self.cluster, self.host = cluster, host
-        self.path = cluster.dir / "engine.sock"
-        fake_engine = requirements.import_module_helper("containers", "fake_engine")
-        self.engine = cluster.cleanup.enter_context(contextlib.closing(fake_engine.Engine(self.path)))
-        self.reader = None
-        self.restart_reader(host)
-        cluster.cleanup.callback(self.stop_reader)
-
-    def stop_reader(self):
-        if self.reader:
-            self.reader.kill()
-            self.reader.wait()
-
-    def restart_reader(self, restarted_node):
-        if restarted_node is self.host:
-            self.stop_reader()
-            self.reader = subprocess.Popen([self.host.program, "read-containers", "--engine", self.path, "--socket", self.host.socket],
-                                           env=ENVIRONMENT)
-
-    def deploy(self, service):
-        self.engine.run(service, self.cluster.start_application(service, "0.0.0.0"), {"hivemind": service}, listens=False)
-
 
 class Shop:
     """A cluster of the previous release with dedicated control nodes. The only host of the wiki has failed."""

@@ -11,7 +11,8 @@ import threading
 
 import dnsquery
 import previous_release
-from cluster import BUILD, DEADLINE_S, Cluster, Node, free_ports, until
+import requirements
+from cluster import BUILD, DEADLINE_S, ENVIRONMENT, Cluster, Node, free_ports, until
 from nginx_program import nginx_command
 from secure import voters
 
@@ -61,15 +62,20 @@ class Proxy(Node):
         super().__init__(cluster, f"{host.name}-nginx", free_ports(1)[0], "nginx", "", admitted=False)
         self.host = host
         self.program = host.program
+        self.template = NGINX_CONFIG
 
-    def start(self, env=None):
+    def write_config(self):
+        """Returns nginx's arguments for the configuration."""
         config = self.dir / "nginx.conf"
-        config.write_text(NGINX_CONFIG.format(
+        config.write_text(self.template.format(
             module=self.program.parents[1] / "nginx" / "ngx_hivemind.so", dir=self.dir, log=self.log, name=self.name,
             key=self.cluster.key, token=self.cluster.nginx_token, join=" ".join(self.cluster.join), address=self.host.address,
             port=self.port, socket=self.socket, http_port=self.cluster.http_port))
+        return "-p", self.dir, "-c", config
+
+    def start(self, env=None):
         with self.log.open("a") as log:
-            self.process = subprocess.Popen(nginx_command("stderr", "-p", self.dir, "-c", config), stderr=log)
+            self.process = subprocess.Popen(nginx_command("stderr", *self.write_config()), stderr=log)
         return self
 
     def stop(self):
@@ -80,6 +86,33 @@ class Proxy(Node):
         """SIGKILL would leave the worker processes running."""
         self.signal(signal.SIGTERM)
         self.wait()
+
+
+class Containers:
+    """A container engine on the machine of `host`, and the reader of its labels."""
+
+    def __init__(self, cluster, host):
+        self.cluster, self.host = cluster, host
+        self.path = cluster.dir / "engine.sock"
+        fake_engine = requirements.import_module_helper("containers", "fake_engine")
+        self.engine = cluster.cleanup.enter_context(contextlib.closing(fake_engine.Engine(self.path)))
+        self.reader = None
+        self.restart_reader(host)
+        cluster.cleanup.callback(self.stop_reader)
+
+    def stop_reader(self):
+        if self.reader:
+            self.reader.kill()
+            self.reader.wait()
+
+    def restart_reader(self, restarted_node):
+        if restarted_node is self.host:
+            self.stop_reader()
+            self.reader = subprocess.Popen([self.host.program, "read-containers", "--engine", self.path, "--socket", self.host.socket],
+                                           env=ENVIRONMENT)
+
+    def deploy(self, service, port=None):
+        self.engine.run(service, self.cluster.start_application(service, "0.0.0.0", port=port), {"hivemind": service}, listens=False)
 
 
 class UpgradeCluster(Cluster):
@@ -148,11 +181,11 @@ class UpgradeCluster(Cluster):
     def read_feature_levels(self):
         return {int(node.facts()["control.feature"]) for node in self.controls}
 
-    def start_application(self, name, *addresses, port=None):
+    def start_application(self, name, *addresses, port=None, handler=Backend):
         """Starts a backend at each address, and returns their port. The default is a free port."""
         port = port or free_ports(1)[0]
         for address in addresses:
-            server = self.cleanup.enter_context(http.server.ThreadingHTTPServer((address, port), Backend))
+            server = self.cleanup.enter_context(http.server.ThreadingHTTPServer((address, port), handler))
             server.application = name
             threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
             self.cleanup.callback(server.shutdown)

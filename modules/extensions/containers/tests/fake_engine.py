@@ -25,7 +25,7 @@ class Engine(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
     def run(self, name, port, labels, ip="0.0.0.0", listens=True, network="bridge", protocol="tcp", address="", requested_address="", **state):
         """Starts a container that listens on this port of the test's network, and has published it. `wish` is the port of the
         machine that was asked for."""
-        process = subprocess.Popen(["sleep", "120"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        process = subprocess.Popen(["sleep", "600"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.processes.append(process)
         if listens:
             self.listeners.append(socket.create_server(("0.0.0.0", port)))
