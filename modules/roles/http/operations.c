@@ -16,13 +16,10 @@
 
 static struct hm_message build_request(const struct hm_http_call *call)
 {
-    const struct hm_conf_schema *parameters = &call->route->parameters;
     struct hm_message request = *call->route->question;
-    for (size_t i = 0; i < parameters->count; i++) {
-        const char *name = parameters->keys[i].name;
-        const struct hm_conf_node *value = hm_conf_get(call->values, name);
-        bool is_field = hm_request_builder_is_field(name);
-        bool taken = !value || !is_field || hm_request_builder_set(&request, name, value);
+    for (const char *const *name = call->route->question_fields; *name; name++) {
+        const struct hm_conf_node *value = hm_conf_get(call->values, *name);
+        bool taken = !value || hm_request_builder_set(&request, *name, value);
         HM_ASSERT(taken);
     }
     return request;
@@ -119,6 +116,15 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
 /* ---- the routes ---- */
 
 /* clang-format off */
+#define HM_OPERATION(operation, request_message, reply_kind, ...) \
+    static const char *const operation##_fields[] = {__VA_ARGS__ nullptr};
+#define HM_ARGUMENT(name, ...) #name,
+#define HM_OPTION HM_ARGUMENT
+#define HM_QUERY HM_ARGUMENT
+#define HM_COMMAND(...)
+#define HM_ROUTE(...)
+#include "core/programs/hivemind/output/operations.def"
+
 #define HM_OPERATION(operation, request_message, reply_kind, ...)                                                \
     static const struct hm_message operation##_question = request_message;                                    \
     static const struct hm_conf_key operation##_keys[] = {__VA_ARGS__};                            \
@@ -126,12 +132,13 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
 #define HM_ARGUMENT(name, type, help, ...) {#name, HM_CONF_##type, HM_CONF_ONE, help, __VA_ARGS__},
 #define HM_OPTION(name, short_name, value, type, help, ...) HM_ARGUMENT(name, type, help, __VA_ARGS__)
 #define HM_QUERY HM_ARGUMENT
+#define HM_HANDLER_QUERY HM_ARGUMENT
 #define HM_COMMAND(...)
 #define HM_ROUTE(operation, name_, method_, path_, right_, handle_, help_, example_, answer_, ...) \
     const struct hm_http_route hm_http_##name_ = {                                                 \
         .method = method_, .path = path_, .right = HM_HTTP_##right_, .handle = handle_,            \
         .help = help_, .example = example_, .answer = answer_, .question = &operation##_question,  \
-        .reply = (enum hm_message_kind)operation##_answer,                                         \
+        .question_fields = operation##_fields, .reply = (enum hm_message_kind)operation##_answer,  \
         .parameters = {operation##_keys, HM_COUNT(operation##_keys), "Request parameters."}, __VA_ARGS__};
 #include "core/programs/hivemind/output/operations.def"
 /* clang-format on */

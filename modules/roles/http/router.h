@@ -27,7 +27,8 @@ struct hm_http_route {
     struct hm_conf_schema parameters;
     void (*handle)(struct hm_http_call *call, const struct hm_message *reply);
     const struct hm_message
-        *question;       /* for the handlers of operations.c, without the parameters */
+        *question; /* for the handlers of operations.c, without the parameters */
+    const char *const *question_fields; /* the parameters that set a field; ends with NULL */
     const char *example; /* the rest of a curl command: "-X POST URL/services -d '{..}'" */
     const char *answer;  /* the answer to the example */
     /* The message from which the response schema is derived. For HM_MSG_NONE and HM_MSG_answer,

@@ -37,11 +37,6 @@ static bool set_field(uint8_t type, void *field, const struct hm_conf_node *valu
     }
 }
 
-bool hm_request_builder_is_field(const char *parameter)
-{
-    return strcmp(parameter, "force") != 0 && strcmp(parameter, "wait_connections") != 0;
-}
-
 bool hm_request_builder_set(struct hm_message *request, const char *parameter,
                             const struct hm_conf_node *value)
 {

@@ -14,5 +14,3 @@ bool hm_request_builder_set(struct hm_message *question, const char *parameter,
 /* Returns the status of a reply, and sets `reason`. Also returns HM_OK for a reply without a
  * reason, a change report, and an event page whose older events were compacted. */
 enum hm_status hm_answer_status(const struct hm_message *answer, struct hm_bytes *reason);
-/* Returns false for a parameter that the route's handler reads, and that the request lacks. */
-[[nodiscard]] bool hm_request_builder_is_field(const char *parameter);

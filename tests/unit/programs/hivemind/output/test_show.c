@@ -251,8 +251,7 @@ TEST(test_only_declared_scopes_show_their_values)
     }
 }
 
-/* A parameter without a matching message field would be silently ignored. Only `force` is no part
- * of the request: it decides whether the request is sent. */
+/* A parameter without a matching message field would be silently ignored. */
 TEST(parameters_have_fields)
 {
     struct hm_message question;
@@ -260,9 +259,9 @@ TEST(parameters_have_fields)
 #define HM_OPERATION(operation, request_message, reply_kind, ...) \
     question = request_message;                                   \
     __VA_ARGS__
-#define HM_ARGUMENT(name, ...)                                                                     \
-    if (hm_request_builder_is_field(#name) && !hm_request_builder_set(&question, #name, &value)) { \
-        fail_msg("no field of the message takes %s", #name);                                       \
+#define HM_ARGUMENT(name, ...)                               \
+    if (!hm_request_builder_set(&question, #name, &value)) { \
+        fail_msg("no field of the message takes %s", #name); \
     }
 #define HM_OPTION HM_ARGUMENT
 #define HM_QUERY  HM_ARGUMENT
