@@ -93,15 +93,29 @@ keep_larger() {
     fi
 }
 
+# list_replicas [DATASET]: prints "DATASET NODE STATE" for each replica. Any node can claim the store role, so a name
+# that is invalid, and could be a path, is omitted.
+list_replicas() {
+    json=$(hivemind store status "$@" --format json) || return
+    printf '%s\n' "$json" | grep -oE '"(dataset|node|state)": *"[^"]*"' | awk -F '"' '
+        $2 != "state" { names[$2] = $4 ~ /^[A-Za-z0-9][A-Za-z0-9-]*$/ ? $4 : "" }
+        $2 == "state" && names["dataset"] != "" && names["node"] != "" { print names["dataset"], names["node"], $4 }'
+}
+
+# list_lost_datasets [DATASET]: prints the datasets that have no replica on a member with the store role.
+list_lost_datasets() {
+    list_replicas "$@" 2>/dev/null | awk '{ up[$1] += $3 != "gone" } END { for (name in up) if (!up[name]) print name }'
+}
+
 # Any node can claim the store role, list datasets and send rows indefinitely, so the copy starts after at most six
 # hours.
 save_rows() {
     all=$(hivemind role list) || fail "cannot back up datasets: \`hivemind role list\` failed"
     echo "$all" | grep -q '^store ' || return 0
-    all=$(hivemind store status) || fail "cannot back up datasets: \`hivemind store status\` failed"
+    all=$(list_replicas) || fail "cannot back up datasets: \`hivemind store status\` failed"
     end=$(($(date +%s) + 21600))
     lost=
-    for dataset in $(echo "$all" | awk 'NR > 1 && NF > 2 && $1 ~ /^[A-Za-z0-9][A-Za-z0-9-]*$/ { print $1 }' | sort -u); do
+    for dataset in $(echo "$all" | cut -d ' ' -f 1 | sort -u); do
         new=$here/store/$dataset.new
         [ ! -e "$here/rows-of-$dataset" ] || { lost="$lost $dataset" && continue; }
         left=$(((end - $(date +%s)) / 2))
@@ -189,8 +203,8 @@ quote() {
 
 # Prints the other machines that have a replica of $dataset.
 list_other_replicas() {
-    all=$(hivemind store status "$dataset" 2>/dev/null) || return
-    echo "$all" | awk -v own="$node" 'NR > 1 && NF > 2 && $2 != own { printf "%s%s", n++ ? ", " : "", $2 }'
+    all=$(list_replicas "$dataset" 2>/dev/null) || return
+    echo "$all" | awk -v own="$node" 'NF && $2 != own { printf "%s%s", n++ ? ", " : "", $2 }'
 }
 
 # defer_dataset MACHINES COMMAND: leaves $dataset to its replicas. A stopped machine cannot be told from a lost one, and
@@ -217,8 +231,8 @@ drop_dataset() {
 create_dataset() {
     absent=
     if [ -z "$requested" ] && [ ! -e "$here/deferred-$dataset" ] && [ ! -e "$here/recreating-$dataset" ]; then
-        why=$(hivemind store status 2>&1) || return 1
-        echo "$why" | awk -v name="$dataset" 'NR > 1 && $1 "" == name { found = 1 } END { exit !found }' || { absent=yes why= && return 1; }
+        why=$(list_replicas 2>&1) || return 1
+        echo "$why" | grep -q "^$dataset " || { absent=yes why= && return 1; }
     fi
     why=$(hivemind store create "$dataset" 2>&1 >/dev/null)
 }
@@ -239,15 +253,12 @@ prepare_dataset() {
         fi
         tries=$((tries + 1))
         offline=
-        case $why in
-        *"replicas are offline"*) offline=yes ;;
-        *)
-            if rows=$(hivemind store list "$dataset" --last 1 --format json 2>/dev/null); then
-                [ "$rows" = '[]' ] # an interrupted restore has created the dataset; otherwise it is still available
-                return
-            fi
-            ;;
-        esac
+        if [ -n "$(list_lost_datasets "$dataset")" ]; then
+            offline=yes
+        elif rows=$(hivemind store list "$dataset" --last 1 --format json 2>/dev/null); then
+            [ "$rows" = '[]' ] # an interrupted restore has created the dataset; otherwise it is still available
+            return
+        fi
         if [ -n "$offline" ] && [ $tries -lt 60 ] && was_dropped; then
             drop_dataset
             continue
@@ -298,7 +309,7 @@ restore_rows() {
         [ "${requested:-$dataset}" = "$dataset" ] || continue
         (restore_dataset) || failed="$failed $dataset"
     done
-    for dataset in $(hivemind store status 2>/dev/null | awk 'NR > 1 && $1 ~ /^[A-Za-z0-9-]+$/ { up[$1] += $3 != "gone" } END { for (name in up) if (!up[name]) print name }'); do
+    for dataset in $(list_lost_datasets); do
         [ -e "$dir/store/$dataset.gz" ] || echo "  dataset $dataset has no running replica, and its rows are not in $dir"
     done
     [ -z "$failed" ] || fail "cannot restore these datasets:$failed. The other datasets are not affected."

@@ -382,6 +382,9 @@ static void report_fault(struct hm_module_ctx *ctx, const struct hm_store_datase
     }
 }
 
+/* The status has a field with this prefix and the name of each leftover file. */
+#define LEFTOVER_FIELD "leftover_file."
+
 /* The fix that doctor suggests for a leftover file; `read` is a command that prints its rows. The
  * fix deletes the file only if `read` has succeeded (hence no pipe), and if the node still reports
  * the file, which may have become a replica again. That check follows `store create`, because a
@@ -390,7 +393,8 @@ static void report_fault(struct hm_module_ctx *ctx, const struct hm_store_datase
     "a leftover file may contain rows that were never replicated. Importing them overwrites " \
     "newer rows with the same keys; f=%s && d=%.*s && " read " >/root/rows && "               \
     "(hivemind store status $d >/dev/null 2>&1 || hivemind store create $d) && "              \
-    "(hivemind status | grep -qE \"/$(basename \"$f\")'? && d=\" || "                         \
+    "(hivemind status --format json | grep -qF \"\\\"" LEFTOVER_FIELD                         \
+    "$(basename \"$f\")\\\":\" || "                                                           \
     "! echo \"not a leftover file: $f\") && "                                                 \
     "hivemind store export $d >/root/before-$(date +%%s) && "                                 \
     "hivemind store import $d </root/rows && rm \"$f\""
@@ -408,6 +412,9 @@ static void report_leftover_file(struct hm_module_ctx *ctx, const char *path)
                        : LEFTOVER_FILE_FIX("sqlite3 -readonly \"$f\" \"SELECT json_object('put', "
                                            "key, 'row', json(row)) FROM rows\""),
         path, name_size, file);
+    HM_LOCAL(hm_buf, file_key);
+    hm_buf_printf(&file_key, LEFTOVER_FIELD "%s", file);
+    hm_module_status_field(ctx, hm_buf_text(&file_key), "%s", path);
 }
 
 /* Reports files with rows that belong to no dataset, for example because the dataset was

@@ -9,9 +9,7 @@ pytestmark = pytest.mark.quick
 
 PATTERNS = {
     "debian/hivemind.prerm": ['*"{NO_OTHER}"*', '*"{QUORUM_AT_RISK}"*', '*"{LAST_VOTER}"*'],
-    "modules/commands/setup/backup.sh": ['*"{REPLICAS_OFFLINE}"*'],
     "modules/commands/setup/role.sh": ['*"{NEEDS_RESTART}"*', "({DATASET}.*"],
-    "modules/roles/store/replica_placement.c": ["all its {REPLICAS_OFFLINE}."],
     "modules/roles/store/store_role.c": ['"{DATASET}%s is on {NO_OTHER}machine'],
 }
 

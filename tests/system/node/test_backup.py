@@ -562,7 +562,7 @@ case "$*" in
 "role list") [ -e "$GONE" ] || echo "store  n1" ;;
 "store create "*) touch "$GONE"; exit 4 ;;
 "store list "*) exit 4 ;;
-"store status") echo DATASET NODE STATE; printf '%s n1 ready\\n' lost ../../../blog blog $ENDLESS ;;
+"store status --format json") printf '{"dataset": "%s", "replicas": [{"node": "n1", "state": "ready"}]}\\n' lost ../../../blog blog $ENDLESS ;;
 "store export lost") echo half; exit 1 ;;
 "store export "*) echo "${ROWS-rows}" ;;
 esac
