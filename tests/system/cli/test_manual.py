@@ -85,6 +85,15 @@ def test_documented_limits_match_the_source():
     assert not wrong, wrong
 
 
+def test_known_issues_are_few_and_name_their_set_up():
+    """A fault of the defaults is fixed, and an intended restriction belongs to limits.md or to the threat model."""
+    page = (ROOT / "docs/reference/known-issues.md").read_text()
+    entries = [line for line in page.partition("\n## ")[2].splitlines()[1:] if line and not line.startswith(("## ", "|---"))]
+    rows = [line for line in entries if line != "| Set-up | Issue | Workaround |"]
+    assert 0 < len(rows) <= 25, len(rows)
+    assert not [row for row in rows if not re.fullmatch(r"(\| [^|]+ ){3}\|", row)]
+
+
 def test_documented_zone_settings_are_accepted():
     """A node takes what the pages about transfers and signatures say to write into its file."""
     with tempfile.TemporaryDirectory() as directory:
