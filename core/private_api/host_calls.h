@@ -37,9 +37,9 @@ void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token,
 void hm_module_reply_message(struct hm_module_ctx *ctx, uint64_t token, struct hm_bytes message);
 
 /* Called when the latest published config was committed, but some of its virtual hosts were
- * rejected. `refusals` is the message of that name, or empty if nothing is rejected any more. A
- * service that already held such a virtual host retains it only while this node remains a member;
- * after that, the service must claim the virtual host again. */
+ * rejected. `refusals` is for hm_service_refusals_decode, and empty if nothing is rejected any
+ * more. A service that already held such a virtual host retains it only while this node remains a
+ * member; after that, the service must claim the virtual host again. */
 typedef void hm_rejection_handler(struct hm_module_ctx *ctx, struct hm_bytes refusals);
 /* Sets the handler for rejected virtual hosts. Call it from the `init` hook. */
 void hm_module_watch_rejections(struct hm_module_ctx *ctx, hm_rejection_handler *handler);

@@ -83,30 +83,7 @@ enum hm_claim_obstacle hm_phrase_decode_claim_obstacle(struct hm_bytes reason)
                                                             : HM_CLAIM_OBSTACLE_OTHER;
 }
 
-struct hm_bytes hm_phrase_find_other_refused(struct hm_bytes reason)
+struct hm_bytes hm_phrase_find_refused_vhost(struct hm_bytes reason)
 {
-    const size_t skipped = strlen(HM_PHRASE_ALSO_REFUSED);
-    const uint8_t *phrase =
-        reason.size ? memmem(reason.data, reason.size, HM_PHRASE_ALSO_REFUSED, skipped) : nullptr;
-    if (!phrase) {
-        return (struct hm_bytes){0};
-    }
-    struct hm_bytes names = {phrase + skipped,
-                             reason.size - (size_t)(phrase - reason.data) - skipped};
-    const uint8_t *end = memchr(names.data, ';', names.size);
-    return (struct hm_bytes){names.data, end ? (size_t)(end - names.data) : names.size};
-}
-
-bool hm_phrase_refuses_vhost(struct hm_bytes reason, struct hm_bytes vhost)
-{
-    struct hm_bytes others = hm_phrase_find_other_refused(reason);
-    for (struct hm_bytes name = hm_text_word(&reason); name.size; name = hm_text_word(&others)) {
-        if (name.data[name.size - 1] == ',') {
-            name.size--;
-        }
-        if (hm_bytes_equal(name, vhost)) {
-            return true;
-        }
-    }
-    return false;
+    return hm_text_word(&reason);
 }

@@ -90,14 +90,8 @@ enum hm_claim_obstacle {
 
 enum hm_claim_obstacle hm_phrase_decode_claim_obstacle(struct hm_bytes reason);
 
-/* The reason begins with the first refused name of the service. This phrase precedes the other
- * names, which are separated by ", " and end at the next ";". */
-#define HM_PHRASE_ALSO_REFUSED "; also refused: "
-
-/* Returns the list after HM_PHRASE_ALSO_REFUSED, which points into `reason` and may be empty. */
-struct hm_bytes hm_phrase_find_other_refused(struct hm_bytes reason);
-/* Returns true if the reason names this virtual host as refused. */
-bool hm_phrase_refuses_vhost(struct hm_bytes reason, struct hm_bytes vhost);
+/* Returns the first refused name, with which a reason in the message `refusals` begins. */
+struct hm_bytes hm_phrase_find_refused_vhost(struct hm_bytes reason);
 
 /* ---- shell scripts ---- */
 
@@ -107,8 +101,6 @@ bool hm_phrase_refuses_vhost(struct hm_bytes reason, struct hm_bytes vhost);
 #define HM_PHRASE_NO_OTHER       "no other " /* another machine or the data depends on this node */
 #define HM_PHRASE_QUORUM_AT_RISK "would be no quorum"
 #define HM_PHRASE_LAST_VOTER     "whole control plane"
-/* modules/commands/setup/backup.sh reads the refusal to create a dataset: */
-#define HM_PHRASE_REPLICAS_OFFLINE "replicas are offline"
 /* modules/commands/setup/role.sh reads the status field `unreplicated`, and `hivemind
  * check-config`: */
 #define HM_PHRASE_DATASET       "dataset "

@@ -4,6 +4,7 @@ wire_sources = files(
   'feature.c',
   'fields.c',
   'legacy_phrases.c',
+  'member_states.c',
   'message.c',
   'message_plain.c',
   'message_printer.c',
@@ -12,6 +13,7 @@ wire_sources = files(
   'notice.c',
   'role_request.c',
   'secret_requests.c',
+  'service_refusals.c',
 )
 wire_lib = static_library('hm_wire', wire_sources, dependencies: [base, sodium])
 wire = declare_dependency(link_with: wire_lib, dependencies: [base, sodium])

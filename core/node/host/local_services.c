@@ -12,6 +12,7 @@
 #include "core/service/service_rules.h"
 #include "core/service/site_selection.h"
 #include "core/state/authorization/name_lists.h"
+#include "core/wire/service_refusals.h"
 
 #include <stdio.h>
 
@@ -36,7 +37,7 @@ struct hm_local_services {
     struct hm_version committed; /* the newest committed version */
     uint64_t committed_index;
     char refused[256]; /* why the log rejected some virtual hosts; empty: none were rejected */
-    /* The reasons for each service, as a `refusals` message; may be empty. */
+    /* The reasons for each service, encoded (service_refusals.h); may be empty. */
     struct hm_buf refusals;
     struct hm_module_ctx *provider; /* the host role; NULL: the node lacks that role */
     hm_service_reader *read_service;
@@ -152,7 +153,7 @@ static bool depends_on_declarations(const struct hm_node *node)
 
 /* An event with this machine's name reports a new name list. The log may have withdrawn services of
  * the committed version, so only a new version restores them. The response contains the new list.
- * An event without a name reports that some claims have begun to wait for a declaration. */
+ * An event without a name reports that some instances have begun to wait for a declaration. */
 void hm_local_services_on_user_event(struct hm_node *node, const struct hm_user_event *event)
 {
     struct hm_name machine;
@@ -412,7 +413,6 @@ struct hm_bytes hm_local_services_refusal(const struct hm_node *node, const stru
                                           struct hm_arena *arena)
 {
     const struct hm_local_services *own = node->local_services;
-    struct hm_message message;
     struct hm_bytes omission = explain_omission(own, service, arena);
     if (omission.size) {
         return omission;
@@ -420,12 +420,11 @@ struct hm_bytes hm_local_services_refusal(const struct hm_node *node, const stru
     if (service->size == 0) {
         return hm_bytes_of_text(own->refused);
     }
-    if (hm_message_decode_only(hm_buf_view(&own->refusals), HM_MSG_refusals, arena, &message) ==
-        HM_OK) {
-        HM_EACH(message.refusals.refusals, message.refusals.refusals_count, one) {
-            if (one->service.size == 0 || hm_name_equal_nocase(&one->service, service)) {
-                return one->reason;
-            }
+    const struct hm_service_refusals refusals =
+        hm_service_refusals_decode(hm_buf_view(&own->refusals), arena);
+    HM_EACH(refusals.services, refusals.services_count, one) {
+        if (one->claim.service.size == 0 || hm_name_equal_nocase(&one->claim.service, service)) {
+            return one->claim.reason;
         }
     }
     return (struct hm_bytes){0};

@@ -30,7 +30,8 @@ const struct hm_version *hm_local_services_committed_version(const struct hm_nod
 uint64_t hm_local_services_committed_index(const struct hm_node *node);
 /* Returns true if the latest published config is committed. */
 bool hm_local_services_is_committed(const struct hm_node *node);
-/* Returns the message `refusals` with the virtual hosts that the log has rejected; empty: none. */
+/* Returns the virtual hosts that the log has rejected (core/wire/service_refusals.h); empty: none.
+ */
 struct hm_bytes hm_local_services_refusals(const struct hm_node *node);
 /* Returns why the log rejected virtual hosts of `service`, or why the name list omits the service.
  * An empty name stands for any service. The result is empty if nothing was rejected, and is valid

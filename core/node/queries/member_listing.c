@@ -4,6 +4,7 @@
 #include "core/node/queries/listing_queue.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"
+#include "core/wire/member_states.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -13,42 +14,36 @@
  * each announcement waits for such a query. */
 #define SHORT_LIST_MAX 256u
 
-static void add_word(char *words, size_t size, const char *word)
-{
-    size_t used = strlen(words);
-    snprintf(words + used, size - used, "%s%s", used ? "," : "", word);
-}
-
 static struct hm_bytes member_state(const struct hm_node *node, const struct hm_id *requester,
                                     const struct hm_member *member, struct hm_arena *arena)
 {
-    char words[128] = "";
+    unsigned states = 0;
     if (hm_id_equal(&member->id, requester)) {
-        add_word(words, sizeof words, "self");
+        states |= HM_MEMBER_IS_SELF;
     }
     if (node->control.raft) {
         struct hm_id leader = hm_raft_leader(node->control.raft);
         const struct hm_voter *voter = hm_raft_voter(node->control.raft, &member->id);
         if (voter) {
-            add_word(words, sizeof words, voter->voting ? "voter" : "learner");
+            states |= voter->voting ? HM_MEMBER_IS_VOTER : HM_MEMBER_IS_LEARNER;
         }
         if (hm_id_equal(&leader, &member->id)) {
-            add_word(words, sizeof words, "leader");
+            states |= HM_MEMBER_IS_LEADER;
         }
     }
     switch (hm_swim_state(&node->swim, &member->id)) {
     case HM_SWIM_STATE_SUSPECT:
     case HM_SWIM_STATE_GONE:
-        add_word(words, sizeof words, "suspect");
+        states |= HM_MEMBER_IS_SUSPECT;
         break;
     case HM_SWIM_STATE_STOPPING:
-        add_word(words, sizeof words, "stopping");
+        states |= HM_MEMBER_IS_STOPPING;
         break;
     default:
-        add_word(words, sizeof words, "alive");
+        states |= HM_MEMBER_IS_ALIVE;
         break;
     }
-    return hm_node_format_text(arena, "%s", words);
+    return hm_member_states_encode(states, arena);
 }
 
 bool hm_member_listing_is_empty(const struct hm_node *node, struct hm_arena *arena,

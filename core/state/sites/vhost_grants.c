@@ -20,7 +20,9 @@
 #include "core/state/sites/declared_sites.h"
 #include "core/state/sites/waiting_claims.h"
 #include "core/state/state_internal.h"
+#include "core/wire/feature.h"
 #include "core/wire/legacy_phrases.h"
+#include "core/wire/service_refusals.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -40,8 +42,9 @@ const struct hm_record *hm_state_find_vhost(const struct hm_state *state, struct
 /* ---- reasons ---- */
 
 #define REFUSALS_MAX 256u
+#define ALSO_REFUSED "; also refused: "
 /* Space reserved in a reason for the text that follows the list of other virtual hosts. */
-#define REST_BYTES sizeof(HM_PHRASE_ALSO_REFUSED "1000 more; earlier virtual hosts are kept")
+#define REST_BYTES sizeof(ALSO_REFUSED "1000 more; earlier virtual hosts are kept")
 
 /* Returns true if the virtual host is reserved and this claim is not entitled to it. */
 static bool is_reserved_against(const struct hm_state *state,
@@ -112,33 +115,40 @@ static bool explain_rejection(const struct hm_state *state, const struct hm_allo
     return hm_claim_explain_waiting_instance(waiting, claim, reason);
 }
 
-/* Appends the names of the same service's other rejected virtual hosts to the reason for
- * `claims[0]`, as far as they fit. */
-static void
-append_other_rejected_vhosts(const struct hm_state *state, const struct hm_allowed_vhosts *allowed,
-                             const struct hm_id *host, const struct hm_waiting_claims *waiting,
-                             const struct hm_claim *claims, uint32_t count, char *reason)
+/* Lists the rejected virtual hosts of the service that owns `claims[0]`. */
+static void list_rejected(const struct hm_state *state, const struct hm_allowed_vhosts *allowed,
+                          const struct hm_id *host, const struct hm_waiting_claims *waiting,
+                          const struct hm_claim *claims, uint32_t count,
+                          struct hm_service_refusal *refusal, struct hm_arena *arena)
 {
-    char why[HM_REASON_BYTES];
+    char reason[HM_REASON_BYTES];
+    refusal->vhosts = hm_arena_alloc(arena, count, sizeof *refusal->vhosts);
+    HM_EACH(claims, count, claim) {
+        if (hm_name_equal(&claim->owner, &claims->owner) &&
+            explain_rejection(state, allowed, host, waiting, claim, reason)) {
+            refusal->vhosts[refusal->vhosts_count++].name = claim->key;
+        }
+    }
+}
+
+/* Appends the other rejected virtual hosts to the reason for the first, as far as they fit. */
+static void append_other_rejected_vhosts(const struct hm_service_refusal *refusal, char *reason)
+{
     size_t used = strlen(reason);
     unsigned named = 0;
     unsigned more = 0;
-    for (uint32_t i = 1; i < count; i++) {
-        struct hm_bytes key = claims[i].key;
-        if (!hm_name_equal(&claims[i].owner, &claims->owner) ||
-            !explain_rejection(state, allowed, host, waiting, &claims[i], why)) {
-            continue;
-        }
+    for (uint32_t i = 1; i < refusal->vhosts_count; i++) {
+        struct hm_bytes key = refusal->vhosts[i].name;
         if (more || used + key.size + REST_BYTES > HM_REASON_BYTES) {
             more++;
             continue;
         }
         used += (size_t)snprintf(reason + used, HM_REASON_BYTES - used, "%s%.*s",
-                                 named++ ? ", " : HM_PHRASE_ALSO_REFUSED, HM_TEXT(key));
+                                 named++ ? ", " : ALSO_REFUSED, HM_TEXT(key));
     }
     if (more) {
-        snprintf(reason + used, HM_REASON_BYTES - used, "%s%u more",
-                 named ? ", " : HM_PHRASE_ALSO_REFUSED, more);
+        snprintf(reason + used, HM_REASON_BYTES - used, "%s%u more", named ? ", " : ALSO_REFUSED,
+                 more);
     }
 }
 
@@ -161,26 +171,27 @@ static void list_retained(const struct hm_claim *retained, uint32_t count,
     }
 }
 
-static bool is_reported(const struct hm_refusals *refusals, const struct hm_name *service)
+static bool is_reported(const struct hm_service_refusals *refusals, const struct hm_name *service)
 {
-    return HM_FIND(refusals->refusals, refusals->refusals_count, refusal,
-                   hm_name_equal(&refusal->service, service)) ||
-           refusals->refusals_count == REFUSALS_MAX;
+    return HM_FIND(refusals->services, refusals->services_count, refusal,
+                   hm_name_equal(&refusal->claim.service, service)) ||
+           refusals->services_count == REFUSALS_MAX;
 }
 
 /* Appends a refusal, with a copy of `reason` in `arena`. */
-static void add_refusal(struct hm_refusals *refusals, const struct hm_claim_refusal *refusal,
-                        const char *reason, struct hm_arena *arena)
+static void add_refusal(struct hm_service_refusals *refusals,
+                        const struct hm_service_refusal *refusal, const char *reason,
+                        struct hm_arena *arena)
 {
-    struct hm_claim_refusal *added = &refusals->refusals[refusals->refusals_count++];
+    struct hm_service_refusal *added = &refusals->services[refusals->services_count++];
     *added = *refusal;
-    added->reason = hm_arena_copy(arena, hm_bytes_of_text(reason));
+    added->claim.reason = hm_arena_copy(arena, hm_bytes_of_text(reason));
 }
 
 void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
                               const struct hm_claim *claims, uint32_t count, struct hm_outcome *out)
 {
-    static const struct hm_claim_refusal host_refusal;
+    static const struct hm_service_refusal host_refusal;
     HM_LOCAL(hm_arena, arena);
     uint32_t held_count;
     const struct hm_claim *held = hm_claims_of(&state->claims, host, &held_count);
@@ -190,32 +201,34 @@ void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
     uint32_t retained_count = held_count > active ? held_count - active : 0;
     struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(&state->view.records);
     char reason[HM_REASON_BYTES];
-    struct hm_message message = HM_MSG(refusals);
-    struct hm_refusals *refusals = &message.refusals;
+    struct hm_service_refusals refusals = {0};
     size_t capacity = count < REFUSALS_MAX ? count + 1 : REFUSALS_MAX;
-    refusals->refusals = hm_arena_alloc(&arena, capacity, sizeof *refusals->refusals);
+    refusals.services = hm_arena_alloc(&arena, capacity, sizeof *refusals.services);
     if (out->reason[0]) {
-        add_refusal(refusals, &host_refusal, out->reason, &arena);
+        add_refusal(&refusals, &host_refusal, out->reason, &arena);
     }
     for (uint32_t i = 0; i < count; i++) {
-        if (is_reported(refusals, &claims[i].owner) ||
+        if (is_reported(&refusals, &claims[i].owner) ||
             !explain_rejection(state, &allowed, host, &waiting, &claims[i], reason)) {
             continue;
         }
-        append_other_rejected_vhosts(state, &allowed, host, &waiting, claims + i, count - i,
-                                     reason);
-        struct hm_claim_refusal refusal = {.service = claims[i].owner};
-        list_retained(retained_count ? held + active : NULL, retained_count, &refusal, &arena);
-        if (refusal.retained_count) {
+        struct hm_service_refusal refusal = {.claim.service = claims[i].owner};
+        list_rejected(state, &allowed, host, &waiting, claims + i, count - i, &refusal, &arena);
+        append_other_rejected_vhosts(&refusal, reason);
+        list_retained(retained_count ? held + active : NULL, retained_count, &refusal.claim,
+                      &arena);
+        if (refusal.claim.retained_count) {
             size_t used = strlen(reason);
             snprintf(reason + used, sizeof reason - used, "; earlier virtual hosts are kept");
         }
-        add_refusal(refusals, &refusal, reason, &arena);
+        add_refusal(&refusals, &refusal, reason, &arena);
         if (!out->reason[0]) {
             memcpy(out->reason, reason, sizeof reason);
         }
     }
-    if (refusals->refusals_count) {
+    if (refusals.services_count) {
+        const struct hm_message message =
+            hm_service_refusals_to_message(&refusals, state->feature, &arena);
         hm_state_set_result(state, &message, out);
     }
 }
@@ -533,6 +546,7 @@ static bool has_claim(const struct hm_claim *claims, uint32_t count, const struc
 struct claim_review {
     bool has_new_claim;
     bool has_lost_claim;
+    bool has_waiting_instance; /* beside an instance that holds the claim, which is thus not lost */
 };
 
 /* Updates the claims of a host whose instances depend on declarations. */
@@ -544,6 +558,9 @@ static void review_host(struct hm_state *state, const struct hm_id *host,
     if (waiting.config.size == 0) {
         return;
     }
+    review->has_waiting_instance |=
+        HM_FIND(waiting.items, waiting.count, one,
+                !one->is_served && !hm_claim_waits(&waiting, &one->claim)) != nullptr;
     struct hm_claim *listed = NULL;
     uint32_t listed_count =
         hm_host_config_claims(waiting.config, HM_STATE_CLAIMS_MAX, &arena, &listed);
@@ -610,7 +627,9 @@ void hm_state_review_claims(struct hm_state *state, struct hm_outcome *out)
     if (review.has_new_claim) {
         hm_state_grant_waiting(state, out);
     }
-    if (review.has_lost_claim) { /* a host learns of a refusal only when it submits its config */
+    /* A host learns of a refusal only when it submits its config. */
+    if (review.has_lost_claim ||
+        (review.has_waiting_instance && state->feature >= HM_FEATURE_3_0)) {
         hm_state_emit(state, &HM_MSG(user_event, .name = hm_bytes_of_text(HM_NAMES_EVENT)), out);
     }
 }

@@ -5,6 +5,7 @@
 #include "core/io/os/text_file.h"
 #include "core/state/view/members.h"
 #include "core/wire/legacy_phrases.h"
+#include "core/wire/member_states.h"
 #include "core/wire/message.h"
 #include "modules/commands/lib/installed_software/dns_probe.h"
 #include "modules/commands/lib/installed_software/known_resolvers.h"
@@ -224,7 +225,7 @@ static void probe_servers(struct hm_doctor *doctor)
         struct hm_addr addr = member->addr;
         addr.port = HM_DNS_PORT;
         if (!hm_member_has_role(member, "dns") ||
-            !memmem(one->state.data, one->state.size, "alive", 5) ||
+            !hm_member_states_have(one->state, HM_MEMBER_IS_ALIVE) ||
             is_already_reported(doctor, &member->name)) {
             continue;
         }

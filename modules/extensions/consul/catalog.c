@@ -3,6 +3,7 @@
 
 #include "core/base/release.h"
 #include "core/programs/hivemind/output/show.h"
+#include "core/wire/member_states.h"
 #include "modules/roles/http/checks.h"
 
 #include <stdio.h>
@@ -388,7 +389,7 @@ static void get_self(struct hm_http_call *call, const struct hm_message *reply)
         const struct hm_members_reply *members = &reply->members_reply;
         const struct hm_member_view *self =
             HM_FIND(members->members, members->members_count, view,
-                    hm_bytes_has_prefix(view->state, hm_bytes_of_text("self")));
+                    hm_member_states_have(view->state, HM_MEMBER_IS_SELF));
         if (self) {
             hm_http_respond(call, 200, self_json(&self->member));
         } else {

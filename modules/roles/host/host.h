@@ -24,12 +24,12 @@ struct hm_host {
     struct hm_drain_set exemptions;      /* undrained by name; empty without `drain_all` */
     struct hm_health_wait *health_waits; /* requests that wait for a health check */
     size_t health_wait_count;
-    struct hm_buf saved_check_states; /* the last stored node_passed message */
-    uint64_t machine_start;           /* changes with every boot of the machine */
-    bool has_booted;                  /* `saved_check_states` is from an earlier boot */
-    struct hm_buf temporary;          /* the last stored node_temporary message */
-    struct hm_buf announced;          /* the last stored node_announcements message */
-    struct hm_buf refusals;           /* the last encoded `refusals` message; empty: none */
+    struct hm_buf saved_check_states;          /* the last stored node_passed message */
+    uint64_t machine_start;                    /* changes with every boot of the machine */
+    bool has_booted;                           /* `saved_check_states` is from an earlier boot */
+    struct hm_buf temporary;                   /* the last stored node_temporary message */
+    struct hm_buf announced;                   /* the last stored node_announcements message */
+    struct hm_buf refusals;                    /* for hm_service_refusals_decode; empty: none */
     const struct hm_host_extension *extension; /* NULL if the extension's module is not installed */
     void *extension_state;
     /* Some services passed, or were temporary, before the restart; nothing is published until it is

@@ -14,6 +14,7 @@
 #include "core/wire/instance_state_requests.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/lost_port_request.h"
+#include "core/wire/service_refusals.h"
 #include "modules/modules.h"
 #include "modules/roles/host/extension.h"
 #include "modules/roles/host/host.h"
@@ -407,15 +408,12 @@ static void handle_rejections(struct hm_module_ctx *ctx, struct hm_bytes refusal
 {
     struct hm_host *host = hm_module_state(ctx);
     HM_LOCAL(hm_arena, arena);
-    struct hm_message message;
     bool changed = false;
     hm_buf_set(&host->refusals, refusals);
-    if (hm_message_decode_only(refusals, HM_MSG_refusals, &arena, &message) != HM_OK) {
-        message.refusals = (struct hm_refusals){0};
-    }
-    HM_EACH(message.refusals.refusals, message.refusals.refusals_count, one) {
-        changed |= hm_host_services_add_vhosts(&host->settings.services, &one->service,
-                                               one->retained, one->retained_count);
+    const struct hm_service_refusals refused = hm_service_refusals_decode(refusals, &arena);
+    HM_EACH(refused.services, refused.services_count, one) {
+        changed |= hm_host_services_add_vhosts(&host->settings.services, &one->claim.service,
+                                               one->claim.retained, one->claim.retained_count);
     }
     if (changed) {
         hm_host_save_announcements(host);
@@ -456,20 +454,36 @@ static bool is_waiting(const struct hm_host_service *service)
            hm_check_health(service->check) == HM_HEALTH_UNKNOWN;
 }
 
+/* Appends the first few of the virtual hosts that the reason does not explain. */
+static void list_other_refused(const struct hm_service_refusal *refusal, struct hm_buf *out)
+{
+    constexpr uint32_t listed_max = 5;
+    if (refusal->vhosts_count < 2) {
+        return;
+    }
+    uint32_t listed = hm_min(refusal->vhosts_count - 1, listed_max);
+    for (uint32_t i = 1; i <= listed; i++) {
+        hm_buf_printf(out, "%s%.*s", i == 1 ? " (also refused: " : ", ",
+                      HM_TEXT(refusal->vhosts[i].name));
+    }
+    if (refusal->vhosts_count - 1 > listed) {
+        hm_buf_printf(out, ", %u more", refusal->vhosts_count - 1 - listed);
+    }
+    hm_buf_append_text(out, ")");
+}
+
 /* Reports why a virtual host was rejected, and how the service can obtain it. */
 static void report_refusal(struct hm_module_ctx *ctx, const char *key,
                            const struct hm_service *service, bool in_container,
-                           struct hm_bytes refusal)
+                           const struct hm_service_refusal *refusal)
 {
-    enum hm_claim_obstacle obstacle = hm_phrase_decode_claim_obstacle(refusal);
-    const uint8_t *end = memchr(refusal.data, ';', refusal.size);
-    struct hm_bytes others = hm_phrase_find_other_refused(refusal);
+    struct hm_bytes reason = refusal->claim.reason;
+    enum hm_claim_obstacle obstacle = hm_phrase_decode_claim_obstacle(reason);
+    const uint8_t *end = memchr(reason.data, ';', reason.size); /* in a field, a command follows */
     HM_LOCAL(hm_buf, why);
-    hm_buf_append(&why, refusal.data, end ? (size_t)(end - refusal.data) : refusal.size);
-    if (others.size) {
-        hm_buf_printf(&why, " (also refused: %.*s)", HM_TEXT(others));
-    }
-    struct hm_bytes site = hm_text_word(&refusal);
+    hm_buf_append(&why, reason.data, end ? (size_t)(end - reason.data) : reason.size);
+    list_other_refused(refusal, &why);
+    struct hm_bytes site = refusal->vhosts_count ? refusal->vhosts[0].name : hm_bytes_of_text("");
     bool is_own = hm_host_service_has_vhost(service, site);
     if (is_own && obstacle == HM_CLAIM_OBSTACLE_RESERVED) {
         hm_module_status_field(
@@ -489,25 +503,25 @@ static void report_refusal(struct hm_module_ctx *ctx, const char *key,
 }
 
 static bool lists_refused_vhost(const struct hm_service *instance,
-                                const struct hm_claim_refusal *refusal)
+                                const struct hm_service_refusal *refusal)
 {
-    return hm_name_equal_nocase(&instance->name, &refusal->service) &&
-           HM_FIND(instance->vhosts, instance->vhosts_count, vhost,
-                   hm_phrase_refuses_vhost(refusal->reason, vhost->name));
+    return hm_name_equal_nocase(&instance->name, &refusal->claim.service) &&
+           HM_FIND(refusal->vhosts, refusal->vhosts_count, vhost,
+                   hm_host_service_has_vhost(instance, vhost->name));
 }
 
 static void report_instance_refusal(const struct hm_host *host,
                                     const struct hm_host_service *instance,
-                                    const struct hm_claim_refusal *refusal)
+                                    const struct hm_service_refusal *refusal)
 {
     const char *container = hm_host_container(instance);
     char key[300];
     struct hm_bytes words = hm_bytes_of_text(container ? container : "service ");
     struct hm_bytes kind = hm_text_word(&words);
     struct hm_bytes name = container ? hm_text_word(&words) /* omit the engine */
-                                     : hm_name_bytes(&refusal->service);
+                                     : hm_name_bytes(&refusal->claim.service);
     snprintf(key, sizeof key, "failing %.*s %.*s", HM_TEXT(kind), HM_TEXT(name));
-    report_refusal(host->ctx, key, &instance->service, container, refusal->reason);
+    report_refusal(host->ctx, key, &instance->service, container, refusal);
 }
 
 /* Instances of one service have the same status field if they have the same container, or none. */
@@ -520,7 +534,7 @@ static bool shares_field(const struct hm_host_service *a, const struct hm_host_s
 
 /* Reports a refusal for each instance that lists a refused name. */
 static void report_service_refusal(const struct hm_host *host,
-                                   const struct hm_claim_refusal *refusal)
+                                   const struct hm_service_refusal *refusal)
 {
     struct hm_host_service **instances = host->settings.services.items;
     size_t count = host->settings.services.count;
@@ -534,9 +548,10 @@ static void report_service_refusal(const struct hm_host *host,
             is_reported = true;
         }
     }
-    struct hm_host_service **first = HM_FIND(
-        instances, count, one, hm_name_equal_nocase(&(*one)->service.name, &refusal->service));
-    if (!is_reported && first) { /* the reason has shortened a long name */
+    struct hm_host_service **first =
+        HM_FIND(instances, count, one,
+                hm_name_equal_nocase(&(*one)->service.name, &refusal->claim.service));
+    if (!is_reported && first) { /* below level 13, a long name is shortened */
         report_instance_refusal(host, *first, refusal);
     }
 }
@@ -545,13 +560,10 @@ static void report_service_refusal(const struct hm_host *host,
 static void report_refusals(const struct hm_host *host)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_message message;
-    if (hm_message_decode_only(hm_buf_view(&host->refusals), HM_MSG_refusals, &arena, &message) !=
-        HM_OK) {
-        return;
-    }
-    HM_EACH(message.refusals.refusals, message.refusals.refusals_count, refusal) {
-        if (refusal->service.size) {
+    const struct hm_service_refusals refusals =
+        hm_service_refusals_decode(hm_buf_view(&host->refusals), &arena);
+    HM_EACH(refusals.services, refusals.services_count, refusal) {
+        if (refusal->claim.service.size) {
             report_service_refusal(host, refusal);
         } else { /* the whole host was rejected */
             hm_module_status_field(

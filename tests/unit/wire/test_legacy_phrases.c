@@ -85,7 +85,6 @@ TEST(test_the_phrases_of_scripts_are_unchanged)
     assert_string_equal(HM_PHRASE_NO_OTHER, "no other ");
     assert_string_equal(HM_PHRASE_QUORUM_AT_RISK, "would be no quorum");
     assert_string_equal(HM_PHRASE_LAST_VOTER, "whole control plane");
-    assert_string_equal(HM_PHRASE_REPLICAS_OFFLINE, "replicas are offline");
     assert_string_equal(HM_PHRASE_DATASET, "dataset ");
     assert_string_equal(HM_PHRASE_NEEDS_RESTART, "require a restart");
 }

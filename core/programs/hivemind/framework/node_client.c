@@ -6,6 +6,7 @@
 #include "core/programs/hivemind/framework/installation.h"
 #include "core/programs/hivemind/framework/machine_daemons.h"
 #include "core/programs/hivemind/output/request_builder.h"
+#include "core/wire/member_states.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -156,7 +157,7 @@ void hm_client_close(struct hm_client *client)
 const struct hm_member_view *hm_client_find_self(const struct hm_members_reply *members)
 {
     return HM_FIND(members->members, members->members_count, one,
-                   memmem(one->state.data, one->state.size, "self", 4));
+                   hm_member_states_have(one->state, HM_MEMBER_IS_SELF));
 }
 
 int hm_client_request(struct hm_client *client, const struct hm_message *request, uint32_t wait_ms,

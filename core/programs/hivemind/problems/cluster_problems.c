@@ -12,6 +12,7 @@
 #include "core/state/membership/departures.h"
 #include "core/state/membership/feature_gate.h"
 #include "core/state/membership/feature_hold.h"
+#include "core/wire/member_states.h"
 #include "core/wire/node_conditions.h"
 
 #include <hivemind/json.h>
@@ -28,11 +29,6 @@ struct report {
     size_t failed_count;
     uint64_t now_ms; /* Unix milliseconds */
 };
-
-static bool contains_text(struct hm_bytes text, const char *part)
-{
-    return text.size && memmem(text.data, text.size, part, strlen(part));
-}
 
 static const char *describe_outage(const struct hm_departure *node)
 {
@@ -241,7 +237,8 @@ static void check_nodes(struct report *report)
     HM_EACH(members->members, members->members_count, view) {
         const struct hm_name *name = &view->member.name;
         const enum hm_voter_state voter = hm_voter_state_of_member(report->survey, view);
-        if (contains_text(view->state, "suspect") || voter == HM_VOTER_UNREACHABLE) {
+        if (hm_member_states_have(view->state, HM_MEMBER_IS_SUSPECT) ||
+            voter == HM_VOTER_UNREACHABLE) {
             hm_problem_list_add(&report->list, HM_PROBLEM_NODE_SUSPECT, name->text,
                                 "node %s does not respond", name->text);
             hm_problem_set_detail(

@@ -6,6 +6,7 @@
 #include "core/service/traffic_split.h"
 #include "core/state/view/members.h"
 #include "core/wire/departure_requests.h"
+#include "core/wire/member_states.h"
 #include "core/wire/node_conditions.h"
 #include "core/wire/setting_review.h"
 #include "core/wire/site_requests.h"
@@ -30,11 +31,6 @@ bool hm_cluster_survey_has_role(const struct hm_cluster_survey *survey, const ch
 {
     return HM_FIND(survey->members.members, survey->members.members_count, view,
                    hm_member_has_role(&view->member, role)) != NULL;
-}
-
-bool hm_member_view_is_alive(const struct hm_member_view *view)
-{
-    return view->state.size && memmem(view->state.data, view->state.size, "alive", strlen("alive"));
 }
 
 /* ---- queries ---- */
@@ -183,7 +179,8 @@ void hm_cluster_survey_limit_to_voters(struct hm_cluster_survey *survey,
     survey->is_for_voters = true;
     survey->members = copy_reply(survey, reply).members_reply;
     if (!HM_FIND(survey->members.members, survey->members.members_count, view,
-                 hm_member_has_role(&view->member, "control") && hm_member_view_is_alive(view))) {
+                 hm_member_has_role(&view->member, "control") &&
+                     hm_member_states_have(view->state, HM_MEMBER_IS_ALIVE))) {
         survey->step = HM_SURVEY_DONE;
     }
 }

@@ -77,6 +77,3 @@ bool hm_cluster_survey_has_quorum(const struct hm_cluster_survey *survey);
 bool hm_cluster_survey_lacks_quorum(const struct hm_cluster_survey *survey);
 bool hm_cluster_survey_has_role(const struct hm_cluster_survey *survey, const char *role);
 void hm_cluster_survey_fini(struct hm_cluster_survey *survey);
-
-/* Returns true if a listed member is neither suspect nor stopping. */
-bool hm_member_view_is_alive(const struct hm_member_view *view);

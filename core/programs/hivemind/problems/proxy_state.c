@@ -3,6 +3,7 @@
 #include "core/programs/hivemind/problems/failed_nodes.h"
 #include "core/state/membership/departures.h"
 #include "core/state/view/members.h"
+#include "core/wire/member_states.h"
 
 #include <hivemind/sites.h>
 
@@ -16,7 +17,9 @@ enum hm_proxy_state hm_proxy_state_find(struct hm_cluster_survey *survey, uint64
 {
     const struct hm_member_view *views = survey->members.members;
     const uint32_t count = survey->members.members_count;
-    if (HM_FIND(views, count, view, serves_sites(&view->member) && hm_member_view_is_alive(view))) {
+    if (HM_FIND(views, count, view,
+                serves_sites(&view->member) &&
+                    hm_member_states_have(view->state, HM_MEMBER_IS_ALIVE))) {
         return HM_PROXIES_RUNNING;
     }
     if (HM_FIND(views, count, view, serves_sites(&view->member))) {

@@ -1,6 +1,7 @@
 #include "core/programs/hivemind/problems/voter_state.h"
 
 #include "core/state/view/members.h"
+#include "core/wire/member_states.h"
 #include "core/wire/node_conditions.h"
 
 #include <string.h>
@@ -20,7 +21,7 @@ enum hm_voter_state hm_voter_state_find(const struct hm_cluster_survey *survey,
     const struct hm_member_view *view =
         HM_FIND(survey->members.members, survey->members.members_count, one,
                 hm_id_equal(&one->member.id, &voter->id));
-    if (!view || !hm_member_view_is_alive(view)) {
+    if (!view || !hm_member_states_have(view->state, HM_MEMBER_IS_ALIVE)) {
         return HM_VOTER_UNREACHABLE;
     }
     if (hm_cluster_survey_lacks_quorum(survey) && !has_responded(survey, &view->member.name)) {
@@ -33,7 +34,8 @@ enum hm_voter_state hm_voter_state_of_member(const struct hm_cluster_survey *sur
                                              const struct hm_member_view *view)
 {
     const struct hm_member *member = &view->member;
-    if (!hm_member_has_role(member, "control") || !hm_member_view_is_alive(view) ||
+    if (!hm_member_has_role(member, "control") ||
+        !hm_member_states_have(view->state, HM_MEMBER_IS_ALIVE) ||
         has_responded(survey, &member->name)) {
         return HM_VOTER_REACHABLE;
     }

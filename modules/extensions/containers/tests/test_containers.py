@@ -53,6 +53,22 @@ def test_each_container_that_lists_a_refused_name_is_reported():
         assert "(also refused: z.corp.internal)" in node.facts()["failing container shop-3"]
 
 
+def test_a_container_is_reported_when_its_site_loses_the_allowlist():
+    ports = free_ports(2)
+    with machine() as (cluster, node, engine):
+        def declare(clients):
+            file = cluster.dir / "sites.yaml"
+            file.write_text(f"sites: [{{name: shop.corp.internal, service: shop, allow: {clients}}}]")
+            until("the site is declared", lambda: node.cli("site apply", file, "--force").returncode == 0)
+
+        declare("private")
+        engine.run("shop-0", ports[0], {"hivemind": "shop --vhost shop.corp.internal"})
+        engine.run("shop-1", ports[1], {"hivemind": "shop --vhost shop.corp.internal --internal"})
+        until("both are served", lambda: services(node) == dict.fromkeys(ports, "served"))
+        declare("any")
+        until("the host reports the refusal", lambda: "has no IP allowlist" in node.facts().get("failing container shop-1", ""))
+
+
 def test_labels_define_the_services_of_a_container():
     ports = free_ports(12)
     with machine() as (cluster, node, engine):

@@ -1,5 +1,4 @@
 /* Tests the host role: published configs, rejected requests and restarts. */
-#include "core/wire/legacy_phrases.h"
 #include "modules/roles/host/host.h"
 #include "modules/roles/host/tests/host_steps.h"
 
@@ -241,16 +240,22 @@ TEST(only_granted_virtual_hosts_are_requested)
 TEST(the_status_names_every_refused_virtual_host_of_a_service)
 {
     struct hm_module_ctx ctx;
-    struct hm_claim_refusal refusal = {
-        .service = hm_name_of("web"),
-        .reason = hm_bytes_of_text(
-            "a.example belongs to service blog, which is offline; to claim it, use --take-over; "
-            "also refused: b.example, c.example; earlier virtual hosts are kept")};
+    HM_LOCAL(hm_buf, encoded);
+    struct hm_domain vhosts[] = {{hm_bytes_of_text("a.example")},
+                                 {hm_bytes_of_text("b.example")},
+                                 {hm_bytes_of_text("c.example")}};
+    struct hm_service_refusal refusal = {
+        {.service = hm_name_of("web"),
+         .reason = hm_bytes_of_text(
+             "a.example belongs to service blog, which is offline; to claim it, use --take-over")},
+        vhosts,
+        HM_COUNT(vhosts)};
     start(&ctx, NEEDED);
     announce_for(&ctx, "web", 80, 0, "granted.example");
     announce_for(&ctx, "web", 81, 0, "a.example");
     announce_for(&ctx, "web", 82, 0, "b.example");
-    refuse(&ctx, &(struct hm_refusals){.refusals = &refusal, .refusals_count = 1});
+    hm_message_encode(&encoded, &HM_MSG(service_refusals, &refusal, 1));
+    ctx.on_rejections(&ctx, hm_buf_view(&encoded));
     ctx.module->status(&ctx);
     const char *field = strstr(fixture_text(&ctx.details),
                                "failing service web=a.example belongs to service blog, which is "
@@ -258,9 +263,13 @@ TEST(the_status_names_every_refused_virtual_host_of_a_service)
                                "hivemind announce web 0 --vhost 'a.example' --take-over");
     assert_non_null(field);
     assert_null(strstr(field + 1, "failing service web"));
-    assert_true(hm_phrase_refuses_vhost(refusal.reason, hm_bytes_of_text("b.example")));
-    assert_true(hm_phrase_refuses_vhost(refusal.reason, hm_bytes_of_text("c.example")));
-    assert_false(hm_phrase_refuses_vhost(refusal.reason, hm_bytes_of_text("blog")));
+
+    /* A control node of the previous release names only the first virtual host. */
+    refuse(&ctx, &(struct hm_refusals){&refusal.claim, 1});
+    ctx.module->status(&ctx);
+    assert_non_null(
+        strstr(fixture_text(&ctx.details),
+               "which is offline; hivemind announce web 0 --vhost 'a.example' --take-over"));
     fixture_fini(&ctx);
 }
 

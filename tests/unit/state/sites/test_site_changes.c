@@ -1,5 +1,6 @@
 /* Tests the rules of the state machine for declared sites. */
 #include "core/state/outages/outage_records.h"
+#include "core/state/retained_events.h"
 #include "core/state/sites/obsolete_rules.h"
 #include "tests/unit/state/sites/site_world.h"
 
@@ -176,6 +177,40 @@ TEST(an_internal_instance_holds_a_name_only_while_it_has_an_allowlist)
     assert_false(announce(&world, SECOND, "shop", SHOP, "allow=private"));
     ASSERT_SITE(SHOP, ABSENT, ABSENT);
     assert_int_equal(count_records(&world, HM_SCOPE_RESERVED), 0);
+}
+
+/* Returns true if the loss of an allowlist makes the hosts submit their configs again, although a
+ * public instance keeps the claim of the host. */
+static bool notifies_of_waiting_instance(uint32_t level, const char *tags)
+{
+    HM_LOCAL(world, world);
+    HM_LOCAL(hm_buf, config);
+    world.feature = level;
+    begin_with_hosts(&world);
+    declare(&world, SHOP, "shop", "private");
+    struct hm_domain site = {hm_bytes_of_text(SHOP)};
+    struct hm_service instances[] = {
+        {hm_name_of("shop"), 80, 1, .vhosts = &site, .vhosts_count = 1},
+        {hm_name_of("shop"), 81, 1, .vhosts = &site, .vhosts_count = 1}};
+    instances[1].tags = split_roles(&world, tags, &instances[1].tags_count);
+    hm_message_encode(&config, &HM_MSG(host_config, .services = instances, .services_count = 2));
+    struct hm_claim claim = {site.name, hm_name_of("shop")};
+    const struct hm_message request =
+        HM_MSG(request_host, {id_of(&world, FIRST), {1, 1}, hm_buf_view(&config)}, .claims = &claim,
+               .claims_count = 1);
+    assert_int_equal(apply_as(&world, FIRST, &request).status, HM_OK);
+    declare(&world, SHOP, "shop", "any");
+    struct hm_message event;
+    struct hm_bytes last = hm_state_event(world.state, view_of(&world)->index)->body;
+    return hm_message_decode_only(last, HM_MSG_user_event, &world.arena, &event) == HM_OK &&
+           hm_text_is(event.user_event.name, HM_NAMES_EVENT);
+}
+
+TEST(a_host_learns_that_an_instance_waits_beside_the_holder_of_the_name)
+{
+    assert_true(notifies_of_waiting_instance(HM_FEATURE_3_0, "allow=private"));
+    assert_false(notifies_of_waiting_instance(HM_FEATURE_3_0, ""));
+    assert_false(notifies_of_waiting_instance(HM_FEATURE_2_1, "allow=private"));
 }
 
 static void begin_with_previews(struct world *world)

@@ -2,6 +2,7 @@
 #include "core/base/random.h"
 #include "core/service/tags.h"
 #include "core/state/sites/claim_table.h"
+#include "core/wire/service_refusals.h"
 #include "tests/unit/state/state_fixture.h"
 #include "tests/unit/test.h"
 
@@ -367,14 +368,11 @@ static void expect_refusal(const struct hm_outcome *outcome, const char *service
                            const char *reason, const char *retained)
 {
     struct hm_arena arena = {0};
-    struct hm_message message = {0};
     const char *found = NULL;
-    if (outcome->data.size) {
-        assert_int_equal(hm_message_decode_only(outcome->data, HM_MSG_refusals, &arena, &message),
-                         HM_OK);
-    }
-    for (uint32_t i = 0; i < message.refusals.refusals_count; i++) {
-        const struct hm_claim_refusal *one = &message.refusals.refusals[i];
+    const struct hm_service_refusals refusals = hm_service_refusals_decode(outcome->data, &arena);
+    assert_int_equal(refusals.services_count > 0, outcome->data.size > 0);
+    HM_EACH(refusals.services, refusals.services_count, refusal) {
+        const struct hm_claim_refusal *one = &refusal->claim;
         if (hm_name_is(&one->service, service)) {
             assert_null(found);
             assert_non_null(reason);
@@ -409,6 +407,12 @@ TEST(test_each_service_learns_its_own_grants)
                    "theirs.test belongs to service theirs; earlier virtual hosts are kept",
                    "api.test");
     expect_refusal(&outcome, "fine", NULL, NULL);
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_service_refusals all = hm_service_refusals_decode(outcome.data, &arena);
+    assert_int_equal(all.services[0].vhosts_count, 2);
+    assert_true(hm_text_is(all.services[0].vhosts[1].name, "theirs.test"));
+    assert_int_equal(hm_service_refusals_to_message(&all, HM_FEATURE_2_1, &arena).kind,
+                     HM_MSG_refusals);
     /* The same again. */
     outcome = request_vhosts(state, 2, 2, claims, 4);
     expect_refusal(&outcome, "api",

@@ -8,6 +8,7 @@
 #include "core/programs/hivemind/framework/plugin_loading/module_loader.h"
 #include "core/state/authorization/authorization.h"
 #include "core/wire/limits.h"
+#include "core/wire/member_states.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -426,14 +427,6 @@ int hm_revoke_members_of(struct hm_invocation *invocation, uint32_t token)
     return send_revocation(invocation, (struct hm_key_command){.token = token}, "");
 }
 
-/* The state of a member is a list of keywords, such as "voter,stopping". */
-static bool is_stopping(const struct hm_member_view *member)
-{
-    const char *keyword = "stopping";
-    return member->state.size &&
-           memmem(member->state.data, member->state.size, keyword, strlen(keyword));
-}
-
 /* Asks for confirmation if NAME is a control node that is running. Fails without asking if the
  * local node is not a control node, and therefore cannot revoke. */
 static int confirm_control_node(struct hm_invocation *invocation, const struct hm_name *name)
@@ -448,7 +441,8 @@ static int confirm_control_node(struct hm_invocation *invocation, const struct h
         code == EXIT_OK ? HM_FIND(reply.members_reply.members, reply.members_reply.members_count,
                                   one, hm_name_equal_nocase(&one->member.name, name))
                         : NULL;
-    if (!found || !hm_member_has_role(&found->member, "control") || is_stopping(found)) {
+    if (!found || !hm_member_has_role(&found->member, "control") ||
+        hm_member_states_have(found->state, HM_MEMBER_IS_STOPPING)) {
         return code;
     }
     const struct hm_member_view *self = hm_client_find_self(&reply.members_reply);

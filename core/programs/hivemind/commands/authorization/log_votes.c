@@ -1,6 +1,7 @@
 #include "core/programs/hivemind/commands/authorization/log_votes.h"
 
 #include "core/programs/hivemind/framework/machine_history.h"
+#include "core/wire/member_states.h"
 
 #include <hivemind/system.h>
 
@@ -102,15 +103,15 @@ static enum dependence judge_replicas(const struct vote_survey *survey,
     bool has_leader = false;
     bool target_votes = false;
     HM_EACH(replicas->members, replicas->members_count, member) {
-        bool is_leader = hm_text_is(member->state, "voter,leader");
-        bool votes = is_leader || hm_text_is(member->state, "voter");
+        bool is_leader = hm_member_states_have(member->state, HM_MEMBER_IS_LEADER);
+        bool votes = hm_member_states_have(member->state, HM_MEMBER_IS_VOTER);
         has_leader |= is_leader;
         if (hm_id_equal(&member->id, &survey->target.id)) {
             target_votes = votes;
         } else if (votes) {
             other_voters++;
             responsive_voters += is_responsive(survey, &member->id);
-        } else if (hm_text_is(member->state, "learner")) {
+        } else if (hm_member_states_have(member->state, HM_MEMBER_IS_LEARNER)) {
             has_learner |= is_responsive(survey, &member->id);
         }
     }

@@ -1,0 +1,20 @@
+/* The codes in the field `state` of a listed member of the cluster or of a named log. */
+#pragma once
+
+#include "core/wire/message.h"
+
+/* A set of states is a bit mask. */
+enum hm_member_state : unsigned {
+    HM_MEMBER_IS_SELF = 1 << 0,
+    HM_MEMBER_IS_VOTER = 1 << 1,
+    HM_MEMBER_IS_LEARNER = 1 << 2,
+    HM_MEMBER_IS_LEADER = 1 << 3,
+    HM_MEMBER_IS_ALIVE = 1 << 4, /* neither suspect nor stopping */
+    HM_MEMBER_IS_SUSPECT = 1 << 5,
+    HM_MEMBER_IS_STOPPING = 1 << 6,
+};
+
+/* Returns the value of the field, in `arena`. */
+struct hm_bytes hm_member_states_encode(unsigned states, struct hm_arena *arena);
+/* Returns true if the value of the field has `state`. Ignores unknown keywords. */
+[[nodiscard]] bool hm_member_states_have(struct hm_bytes states, enum hm_member_state state);
