@@ -12,9 +12,14 @@ enum hm_member_state : unsigned {
     HM_MEMBER_IS_ALIVE = 1 << 4, /* neither suspect nor stopping */
     HM_MEMBER_IS_SUSPECT = 1 << 5,
     HM_MEMBER_IS_STOPPING = 1 << 6,
+    /* A command replaces a control node's false `alive` with one of these states. */
+    HM_MEMBER_IS_UNCONFIRMED = 1 << 7,
+    HM_MEMBER_IS_UNREACHABLE = 1 << 8,
 };
 
 /* Returns the value of the field, in `arena`. */
 struct hm_bytes hm_member_states_encode(unsigned states, struct hm_arena *arena);
-/* Returns true if the value of the field has `state`. Ignores unknown keywords. */
+/* Returns the states in the value of the field. Ignores unknown keywords. */
+[[nodiscard]] unsigned hm_member_states_decode(struct hm_bytes states);
+/* Returns true if the value of the field has `state`. */
 [[nodiscard]] bool hm_member_states_have(struct hm_bytes states, enum hm_member_state state);

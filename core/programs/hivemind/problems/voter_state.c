@@ -4,8 +4,6 @@
 #include "core/wire/member_states.h"
 #include "core/wire/node_conditions.h"
 
-#include <string.h>
-
 static bool has_responded(const struct hm_cluster_survey *survey, const struct hm_name *name)
 {
     return hm_name_equal_nocase(name, &survey->control.reporter) ||
@@ -50,19 +48,15 @@ enum hm_voter_state hm_voter_state_of_member(const struct hm_cluster_survey *sur
 
 struct hm_message hm_voter_state_list_members(struct hm_cluster_survey *survey)
 {
-    static const char alive[] = "alive";
     HM_EACH(survey->members.members, survey->members.members_count, view) {
         const enum hm_voter_state state = hm_voter_state_of_member(survey, view);
         if (state == HM_VOTER_REACHABLE) {
             continue;
         }
-        const uint8_t *word = memmem(view->state.data, view->state.size, alive, strlen(alive));
-        const size_t start = (size_t)(word - view->state.data);
-        HM_LOCAL(hm_buf, words);
-        hm_buf_append(&words, view->state.data, start);
-        hm_buf_append_text(&words, state == HM_VOTER_UNREACHABLE ? "unreachable" : "unconfirmed");
-        hm_buf_append(&words, word + strlen(alive), view->state.size - start - strlen(alive));
-        view->state = hm_arena_copy(&survey->arena, hm_buf_view(&words));
+        unsigned states = hm_member_states_decode(view->state) & ~(unsigned)HM_MEMBER_IS_ALIVE;
+        states |=
+            state == HM_VOTER_UNREACHABLE ? HM_MEMBER_IS_UNREACHABLE : HM_MEMBER_IS_UNCONFIRMED;
+        view->state = hm_member_states_encode(states, &survey->arena);
     }
     return (struct hm_message){.kind = HM_MSG_members_reply, .members_reply = survey->members};
 }
