@@ -139,6 +139,7 @@ nav:
       - How declared sites work: internals/declared-sites.md
       - Site keys: internals/site-keys.md
       - How the module lives inside nginx: internals/nginx-processes.md
+      - Failure handling and scores in nginx: internals/nginx-balancing.md
       - Where the log deviates from Raft: internals/raft.md
       - The federation's protocol: internals/federation.md
       - Compatibility checks: internals/compatibility-checks.md
