@@ -79,6 +79,7 @@ nginx_http_names = nginx_both_names + [
   'http/steps/suffix.c',
   'http/steps/tag_and_hash.c',
   'http/sticky_sessions.c',
+  'http/substituted_files.c',
   'http/target_access.c',
   'http/temp_files.c',
   'http/timeouts.c',

@@ -87,7 +87,7 @@ static bool is_denial(enum ngx_hivemind_reason reason)
 {
     return reason == NGX_HIVEMIND_SERVICE_ALLOWLIST || reason == NGX_HIVEMIND_LOGIN_SKIPPED ||
            reason == NGX_HIVEMIND_GUARDED_UPSTREAM || reason == NGX_HIVEMIND_PRIVATE_TARGET ||
-           reason == NGX_HIVEMIND_PAUSED_TARGET;
+           reason == NGX_HIVEMIND_PAUSED_TARGET || reason == NGX_HIVEMIND_RESTRICTED_FILE;
 }
 
 /* The cleanup handler. A request that reached no instance counts only if the service is at fault.
@@ -308,6 +308,10 @@ void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,
     if (outcome->lacks_status_line) {
         outcome->reason = NGX_HIVEMIND_NO_STATUS_LINE;
         outcome->lacks_status_line = false;
+    }
+    if (outcome->withholds_file) {
+        outcome->reason = NGX_HIVEMIND_RESTRICTED_FILE;
+        outcome->withholds_file = false;
     }
     outcome->first_byte_ms =
         since - outcome->started_at + ngx_min(state->header_time, ngx_current_msec - since);

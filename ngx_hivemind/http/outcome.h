@@ -21,6 +21,7 @@ struct ngx_http_hivemind_outcome {
     bool has_error_status;  /* the last attempt returned a 5xx status, or no verdict */
     bool has_hidden_error;  /* the last attempt failed although no HTTP status shows that */
     bool lacks_status_line; /* the attempt in flight has received bytes that are not HTTP */
+    bool withholds_file; /* the attempt in flight has received a file that the client may not get */
     /* Only for the check of a login: decides whether an answer is an error. */
     bool (*has_verdict)(const ngx_http_upstream_t *upstream);
     /* The handler of the proxying module, which this module wraps. */

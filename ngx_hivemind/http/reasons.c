@@ -35,6 +35,7 @@ static const struct {
     [NGX_HIVEMIND_LOGIN_DENIED] = {"login_denied", NGX_HTTP_FORBIDDEN},
     [NGX_HIVEMIND_LOGIN_FAILED] = {"login_failed", NGX_HTTP_BAD_GATEWAY},
     [NGX_HIVEMIND_LOGIN_SKIPPED] = {"login_skipped", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_RESTRICTED_FILE] = {"restricted_file", NGX_HTTP_NOT_FOUND},
 };
 
 const char *ngx_http_hivemind_get_reason_code(enum ngx_hivemind_reason reason)

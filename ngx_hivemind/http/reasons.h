@@ -40,6 +40,7 @@ enum ngx_hivemind_reason {
     NGX_HIVEMIND_LOGIN_DENIED,
     NGX_HIVEMIND_LOGIN_FAILED,
     NGX_HIVEMIND_LOGIN_SKIPPED,
+    NGX_HIVEMIND_RESTRICTED_FILE,
 };
 
 /* Returns the static text of the variable, which is empty for NGX_HIVEMIND_NO_REASON. */

@@ -84,7 +84,8 @@ static ngx_int_t (*const upstream_steps[])(struct ngx_http_hivemind_upstream_req
     ngx_http_hivemind_attach_backend,            /* backend.c: an instance for each attempt */
 };
 
-/* 3. The headers of the response, also if no upstream has produced the response. */
+/* 3. The headers of the response, also if no upstream has produced the response. Before
+ * these steps, substituted_files.c has checked a file that a backend sends for another path. */
 static ngx_int_t (*const response_steps[])(ngx_http_request_t *r) = {
     ngx_http_hivemind_prepare_error_page,    /* ../error_page.c */
     ngx_http_hivemind_adapt_response,        /* response_protocols.c: HTTP/2, server-sent events */

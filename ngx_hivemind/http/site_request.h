@@ -31,6 +31,9 @@ struct ngx_http_hivemind_site_request {
     bool follows_redirect;      /* if `site` is a redirected name, its target's rules apply too */
     bool checks_sent_path;      /* check the path of sent_path.h, in place of the request's paths */
     bool is_routed; /* with `checks_sent_path`: a route of `site` has chosen the backend */
+    /* With `checks_sent_path`: the backend's path of a substituted file (substituted_files.h),
+     * which replaces the sent path. Otherwise empty. */
+    struct hm_bytes file;
     struct ngx_http_hivemind_logins logins; /* those of `site` that the path needs */
     hm_route_set suffix_restrictions; /* the allowlists that apply only by the path's suffix */
 };

@@ -17,4 +17,10 @@
 enum ngx_hivemind_reason
 ngx_http_hivemind_check_target(const struct ngx_http_hivemind_upstream_request *request);
 
+/* Returns true if the request also meets the rules of `file`, a path at the peer's target. Logs a
+ * refusal. A login counts only if the request has already passed that login. */
+[[nodiscard]] bool
+ngx_http_hivemind_may_receive_file(const struct ngx_http_hivemind_upstream_request *request,
+                                   struct hm_bytes file);
+
 #pragma GCC visibility pop

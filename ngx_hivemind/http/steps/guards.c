@@ -49,6 +49,11 @@ static struct paths list_sent_paths(const ngx_http_request_t *r)
     return sent.size ? (struct paths){.first = sent} : list_request_paths(r, true);
 }
 
+static struct paths list_target_paths(const ngx_http_request_t *r, struct hm_bytes file)
+{
+    return file.size ? (struct paths){.first = file} : list_sent_paths(r);
+}
+
 /* Returns the text with each %XX decoded once, or an empty text if memory is exhausted. */
 static struct hm_bytes decode_path(ngx_pool_t *pool, struct hm_bytes path)
 {
@@ -173,9 +178,10 @@ ngx_int_t ngx_http_hivemind_check_guards(struct ngx_http_hivemind_site_request *
 
 [[gnu::noinline]] static bool passes_upstream_guards(ngx_http_request_t *r,
                                                      const struct hm_name *service,
+                                                     struct hm_bytes file,
                                                      const struct hm_site **replacement)
 {
-    enum verdict verdict = judge_paths(r, service, list_sent_paths(r));
+    enum verdict verdict = judge_paths(r, service, list_target_paths(r, file));
     if (verdict != VERDICT_PUBLIC) {
         *replacement = find_routing_site(r, service);
     }
@@ -194,16 +200,16 @@ ngx_int_t ngx_http_hivemind_check_guards(struct ngx_http_hivemind_site_request *
 
 enum ngx_hivemind_reason
 ngx_http_hivemind_check_target_guards(const struct ngx_http_hivemind_upstream_request *request,
-                                      const struct hm_site *target,
+                                      const struct hm_site *target, struct hm_bytes file,
                                       const struct hm_site **replacement)
 {
     ngx_http_request_t *r = request->r;
     bool passes = true;
     *replacement = nullptr;
     if (target->has_guards) {
-        passes = passes_upstream_guards(r, &request->peer.target.service, replacement);
+        passes = passes_upstream_guards(r, &request->peer.target.service, file, replacement);
     } else if (is_guarded_name(target)) {
-        passes = passes_name_guards(r, target, list_sent_paths(r));
+        passes = passes_name_guards(r, target, list_target_paths(r, file));
     }
     return passes ? NGX_HIVEMIND_NO_REASON : NGX_HIVEMIND_GUARDED_UPSTREAM;
 }

@@ -21,10 +21,11 @@ ngx_int_t ngx_http_hivemind_check_guards(struct ngx_http_hivemind_site_request *
 /* Applies the guards to the path that the chosen instance would receive. `target` is the table
  * entry of the upstream's service or virtual host. Returns NGX_HIVEMIND_NO_REASON if the request
  * may proceed. The site of the request's host can replace the guards; `*replacement` is then set to
- * that site, whose rules the caller must apply. */
+ * that site, whose rules the caller must apply.
+ * Unless `file` is empty, the guards apply to that path instead of the sent path. */
 [[nodiscard]] enum ngx_hivemind_reason
 ngx_http_hivemind_check_target_guards(const struct ngx_http_hivemind_upstream_request *request,
-                                      const struct hm_site *target,
+                                      const struct hm_site *target, struct hm_bytes file,
                                       const struct hm_site **replacement);
 
 #pragma GCC visibility pop

@@ -168,12 +168,16 @@ static ngx_int_t check_routed_path(struct ngx_http_hivemind_site_request *reques
             site->name_size, site->name);
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
     }
-    const struct hm_bytes sent = ngx_http_hivemind_get_sent_path(r);
+    const struct hm_bytes sent =
+        request->file.size ? request->file : ngx_http_hivemind_get_sent_path(r);
     const struct hm_declared_route *route =
         request->is_routed ? hm_site_find_route(&site->declaration, ngx_http_hivemind_get_path(r))
                            : nullptr;
     if (!route) {
         return check_path(request, sent, need);
+    }
+    if (request->file.size) { /* the path of a file never has the prefix that `strip` removes */
+        return check_routed_path(request, route, sent, need);
     }
     uint8_t *buffer = ngx_pnalloc(r->pool, sent.size);
     if (buffer == nullptr) {

@@ -19,8 +19,12 @@ apply_target_rules(struct ngx_http_hivemind_site_request *request)
     if (target->status != HM_OK || target->target.size) {
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_SITE_ALLOWLIST);
     }
-    struct ngx_http_hivemind_site_request at_target = {
-        .r = r, .site = target, .has_rules = true, .checks_sent_path = request->checks_sent_path};
+    struct ngx_http_hivemind_site_request at_target = {.r = r,
+                                                       .site = target,
+                                                       .has_rules = true,
+                                                       .checks_sent_path =
+                                                           request->checks_sent_path,
+                                                       .file = request->file};
     ngx_int_t status = request->check_access(&at_target);
     if (status != NGX_OK) {
         return status;

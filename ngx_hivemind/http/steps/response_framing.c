@@ -1,5 +1,7 @@
 #include "ngx_hivemind/http/steps/response_framing.h"
 
+#include "ngx_hivemind/http/substituted_files.h"
+
 /* Applications log a bare reset as an error, so a regular end comes first. With TLS, that end is
  * nginx's closing alert. The reset leaves no socket in TIME_WAIT, so that frequent HEAD requests
  * use up no ports. */
@@ -74,7 +76,7 @@ static ngx_int_t process_header(ngx_http_request_t *r)
     if (upstream->keepalive && !request->has_connection_auth && may_send_forbidden_body(upstream)) {
         prevent_reuse(upstream);
     }
-    return NGX_OK;
+    return ngx_http_hivemind_check_substituted_file(request);
 }
 
 static ngx_int_t reinit_request(ngx_http_request_t *r)

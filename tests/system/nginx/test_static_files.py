@@ -15,6 +15,7 @@ from block_machine import is_open, start_machine
 from cluster import DEADLINE_S, free_ports, until
 from nginx_program import nginx_command
 from site_file import apply, route, site
+from site_logins import encode_credentials, list_users
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
 
@@ -87,6 +88,59 @@ def test_an_application_gets_deep_links_and_is_deployed_by_a_link(machine):
     assert machine.proxy.curl("http://127.0.0.1:8082/.hivemind/ready") == "503"
     assert "check=/.hivemind/ready" in machine.node.json("services", "app")[0]["tags"]
     assert "static files" in machine.call_api("GET", "/ui/services")[1]
+
+
+def get_page(machine, name, path, **headers):
+    """Returns the status and the file, or "plain" for Hivemind's error page."""
+    status, received, body = machine.request(name, path, **headers)
+    assert "Hivemind-Substitute" not in received
+    return status, "plain" if b"Request ID" in body else body.decode()
+
+
+def test_the_page_of_an_application_keeps_its_login(machine):
+    root = machine.create("portal", {"index.html": "portal", "assets/app.js": "app"})
+    machine.run("announce", "portal", 8092, "--files", root, "--spa", "--wait-healthy=20s")
+    alice, public = encode_credentials("alice"), [route("/assets", login="none"), route("/share", login="none")]
+
+    def declare(*routes):
+        apply(machine.node, site("members.corp.internal", "portal", *public, *routes, login=list_users("alice")),
+              site("mounted.corp.internal", "other", route("/app", "portal", strip=True, login=list_users("alice")),
+                   route("/app/share", login="none")), options=["--force"])
+
+    declare()
+    until("the site is served", lambda: get_page(machine, "members", "/assets/app.js") == (200, "app"))
+    for name, path in (("members", "/assets/nothing"), ("members", "/assets/"), ("members", "/share/1.html"), ("mounted", "/app/share/1")):
+        assert get_page(machine, name, path) == (404, "plain"), (name, path)
+    assert machine.request("members", "/share/1", "HEAD")[0] == 404
+    for name, path in ("members", "/"), ("members", "/users/1"), ("mounted", "/app"), ("mounted", "/app/users/1"):
+        assert get_page(machine, name, path, **alice) == (200, "portal"), (name, path)
+    log = (machine.proxy.dir / "log").read_text()
+    assert "{prefix: /index.html, login: none}" in log and "{prefix: /app/index.html, login: none}" in log
+
+    declare(route("/index.html", login="none"))
+    assert get_page(machine, "members", "/share/1") == (200, "portal")
+    assert get_page(machine, "members", "/")[0] == 401
+
+
+def test_a_substituted_file_keeps_its_allowlist(machine):
+    files = {"index.html": "home", "404.html": "lost", "docs/index.html": "secret", "docs/page.html": "page", "open/index.html": "open"}
+    root = machine.create("library", files)
+    machine.run("announce", "library", 8093, "--files", root, "--wait-healthy=20s")
+    machine.publish("library", 8094, root)
+    machine.run("announce", "board", 8095, "--files", machine.create("board", {"index.html": "board"}), "--spa", "--wait-healthy=20s")
+    apply(machine.node,
+          site("books.corp.internal", "library", route("/docs/index.html", allow="none"), route("/404.html", allow="none"),
+               route("/m", "library", strip=True)),
+          site("open.corp.internal", "board", route("/admin", allow="none")),
+          site("mixed.corp.internal", "other", route("/index.html", allow="none"), route("/board", "board", strip=True, login="none"),
+               login=list_users("alice")))
+    until("the site is served", lambda: get_page(machine, "books", "/docs/page.html") == (200, "page"))
+    for path in "/docs/", "/docs/?a=/b", "/docs/#a", "/%64ocs%2f", "/docs//", "/m/docs/", "/missing", "/m/missing", "/.env":
+        assert get_page(machine, "books", path) == (404, "plain"), path
+    assert get_page(machine, "library", "/docs/") == (404, "plain")  # by the guards
+    for name, path, page in (("books", "/", "home"), ("books", "/m", "home"), ("books", "/m/open/", "open"), ("library", "/open/", "open"),
+                             ("open", "/users/1", "board"), ("mixed", "/board/", "board"), ("mixed", "/board/users/1", "board")):
+        assert get_page(machine, name, path) == (200, page), (name, path)
 
 
 def test_bad_arguments_name_the_correction(machine):

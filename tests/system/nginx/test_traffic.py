@@ -252,6 +252,12 @@ class Radio(socketserver.BaseRequestHandler):
         self.request.sendall(b"ICY 200 OK\r\n\r\n")
 
 
+class Substitute(socketserver.BaseRequestHandler):
+    def handle(self):
+        self.request.recv(4096)
+        self.request.sendall(b"HTTP/1.0 200 OK\r\nHivemind-Substitute: /index.html\r\n\r\nsecret")
+
+
 LOGS = """log_format reasons ' $status service=$hivemind_service backend=$upstream_addr reason=$hivemind_reason';
     access_log /var/log/nginx/hivemind.log reasons; hivemind_request_log /var/log/nginx/requests.log;"""
 
@@ -323,6 +329,9 @@ def test_error_reasons_appear_in_the_documented_log_format():
         expect(413, "disk_full", "-", "wiki.example", "/large", {"Content-Length": str(1 << 60)}, body=bytes(1 << 16))  # nginx 1.18 decides at the first full buffer
         cluster.run("announce", "radio", start_application("radio", handler=Radio))
         expect(502, "no_status_line", "radio", SHOP, "/named?service=radio")
+        cluster.run("announce", "pages", start_application("pages", handler=Substitute))
+        apply(cluster.control, site("pages.example", "pages", route("/index.html", allow="none")))
+        expect(404, "restricted_file", "pages", "pages.example")
         with socket.create_server(("127.0.0.1", 0)) as silent:
             cluster.run("announce", "slow", silent.getsockname()[1])
             expect(504, "timeout", "slow", SHOP, "/impatient?service=slow")

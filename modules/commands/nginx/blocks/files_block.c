@@ -3,6 +3,7 @@
 #include "core/base/utf8.h"
 #include "core/conf/quoting.h"
 #include "core/programs/hivemind/framework/cli.h"
+#include "ngx_hivemind/protocol/guarded_blocks.h"
 
 #include <errno.h>
 #include <fts.h>
@@ -30,7 +31,7 @@ static void write_headers(const char *indent, struct hm_buf *out)
 static void write_error_pages(const char *indent, bool falls_back, struct hm_buf *out)
 {
     hm_buf_printf(out, "%serror_page 301 = @directory;\n%serror_page 404 %s;\n", indent, indent,
-                  falls_back ? "= /index.html" : "/404.html");
+                  falls_back ? "= @application" : "@missing");
 }
 
 static void write_settings(const struct hm_block_request *request, struct hm_buf *out)
@@ -43,6 +44,7 @@ static void write_settings(const struct hm_block_request *request, struct hm_buf
              "    expires off;\n"
              "    recursive_error_pages off;\n"
              "    log_not_found off;\n"
+             "    uninitialized_variable_warn off;\n"
              "    sendfile on;\n"
              "    tcp_nopush on;\n"
              "    default_type application/octet-stream;\n"
@@ -57,8 +59,29 @@ static void write_settings(const struct hm_block_request *request, struct hm_buf
              "image/svg+xml;\n");
     write_headers("    ", out);
     write_error_pages("    ", false, out);
-    hm_buf_append_text(out, "    if ($request_method !~ \"^(GET|HEAD)$\") { return 405; }\n"
-                            "    rewrite \"/\\z\" ${uri}index.html;\n");
+    hm_buf_append_text(out, "    if ($request_method !~ \"^(GET|HEAD)$\") { return 405; }\n");
+}
+
+/* Only these locations send another file than the requested path. They precede the other regular
+ * expressions. */
+static void write_substitutions(bool is_spa, struct hm_buf *out)
+{
+    hm_buf_append_text(out, "    # The proxy also applies the rules of a substitute's own path.\n"
+                            "    location ~ \"/\\z\" {\n"
+                            "        set $hivemind_substitute index.html;\n"
+                            "        rewrite ^ ${uri}index.html last;\n"
+                            "    }\n"
+                            "    location @missing {\n"
+                            "        if (!-f $document_root/404.html) { return 404; }\n"
+                            "        set $hivemind_substitute /404.html;\n"
+                            "        rewrite ^ /404.html last;\n"
+                            "    }\n");
+    if (is_spa) {
+        hm_buf_append_text(out, "    location @application {\n"
+                                "        set $hivemind_substitute /index.html;\n"
+                                "        rewrite ^ /index.html last;\n"
+                                "    }\n");
+    }
 }
 
 static void write_locations(bool is_spa, struct hm_buf *out)
@@ -68,7 +91,9 @@ static void write_locations(bool is_spa, struct hm_buf *out)
                             "    location ~* \"\\.(s?html?|xhtml)\\z\" {\n"
                             "        etag off;\n"
                             "        if_modified_since off;\n"
-                            "        add_header Last-Modified \"\" always;\n");
+                            "        add_header Last-Modified \"\" always;\n"
+                            "        add_header " HM_NGINX_SUBSTITUTE_HEADER
+                            " $hivemind_substitute always;\n");
     write_headers("        ", out);
     if (is_spa) {
         write_error_pages("        ", true, out);
@@ -135,6 +160,7 @@ bool hm_files_block_write(const struct hm_block_request *request, struct hm_buf 
     write_settings(request, server);
     hm_buf_printf(server, "    location = " HM_BLOCK_READY_PATH " { %s }\n",
                   hm_buf_text(readiness));
+    write_substitutions(request->is_spa, server);
     write_locations(request->is_spa, server);
     return true;
 }
