@@ -3,5 +3,10 @@
 
 #include "core/service/tags.h"
 
-/* Only reports use the tag. It does not make nginx read any file. */
+/* The tag reserves the port for its service. It does not make nginx read any file. */
 #define HM_FILES_TAG HM_RESERVED_TAG_PREFIX "files"
+
+[[nodiscard]] static inline bool hm_tags_have_files(const struct hm_label *tags, uint32_t count)
+{
+    return HM_FIND(tags, count, tag, hm_name_is(&tag->name, HM_FILES_TAG)) != nullptr;
+}

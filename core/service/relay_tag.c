@@ -33,3 +33,23 @@ struct hm_addr hm_tags_application_address(const struct hm_label *tags, uint32_t
     const struct hm_addr target = hm_tags_relay_target(tags, count);
     return hm_addr_is_none(&target) ? *announced : target;
 }
+
+struct hm_application hm_tags_application(const struct hm_label *tags, uint32_t count,
+                                          const struct hm_addr *announced)
+{
+    return (struct hm_application){*announced, hm_tags_application_address(tags, count, announced)};
+}
+
+static bool is_relayed(const struct hm_application *application)
+{
+    return !hm_addr_equal(&application->announced, &application->listener);
+}
+
+bool hm_application_is_shared(const struct hm_application *a, const struct hm_application *b)
+{
+    if (is_relayed(a) && is_relayed(b) && a->listener.family == b->listener.family) {
+        return hm_addr_equal(&a->listener, &b->listener) &&
+               hm_addr_same_ip(&a->announced, &b->announced);
+    }
+    return a->listener.port == b->listener.port && hm_addr_same_ip(&a->announced, &b->announced);
+}

@@ -22,3 +22,18 @@
 [[nodiscard]] struct hm_addr hm_tags_application_address(const struct hm_label *tags,
                                                          uint32_t count,
                                                          const struct hm_addr *announced);
+
+/* Identifies the application behind an instance, for the rules about shared and lost ports. */
+struct hm_application {
+    struct hm_addr announced;
+    struct hm_addr listener; /* see hm_tags_application_address */
+};
+
+[[nodiscard]] struct hm_application hm_tags_application(const struct hm_label *tags, uint32_t count,
+                                                        const struct hm_addr *announced);
+
+/* Returns true if two instances of one host lead to the same port. An application may listen on all
+ * addresses, so a relay's target also matches the host's address, and the other family's loopback.
+ */
+[[nodiscard]] bool hm_application_is_shared(const struct hm_application *a,
+                                            const struct hm_application *b);

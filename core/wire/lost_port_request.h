@@ -4,6 +4,6 @@
 #include <stdint.h>
 
 /* A request of a command to the role `host` on the same node, since release 3.0. The body is
- * "SERVICE PORT". Returns the name of another service that has lost the port to that instance, or
- * nothing. */
+ * "SERVICE PORT". Returns the same words for another instance that has lost its application's port
+ * to that instance, or nothing. */
 constexpr uint32_t HM_LOST_PORT_REQUEST = 3;

@@ -8,10 +8,15 @@
 #define HM_SETTING_REVIEW_REQUEST 16u
 
 /* Like HM_SETTING_REVIEW_REQUEST, for public services that share a port with a restricted service.
- * The body is "HOST PORT INDEX"; the request fails with HM_BUSY until the node has applied the
- * event INDEX. With port 0, the request reviews all ports of that host, and then as many other
- * hosts as its limit of work permits. */
+ * The body is "HOST PORT INDEX", with the application's port if that is relayed; the request fails
+ * with HM_BUSY until the node has applied the event INDEX. With port 0, the request reviews all
+ * ports of that host, and then as many other hosts as its limit of work permits. */
 #define HM_SHARED_PORTS_REQUEST 17u
+/* Likewise for instances of `announce --files` whose directories overlap, since release 3.0. The
+ * body is the line "HOST INDEX", and a line "OUTER INNER PATH" for each pair: the instance on the
+ * port OUTER serves the directory of the port INNER at PATH, which is empty for the same directory.
+ */
+#define HM_SHARED_DIRECTORIES_REQUEST 63u
 
 /* Like HM_SHARED_PORTS_REQUEST, for the conflicts between an instance and the declared sites. The
  * body is the line "INDEX", followed by a host_config message with that instance. */

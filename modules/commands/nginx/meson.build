@@ -7,6 +7,7 @@ module = {
     'blocks/block_file.c',
     'blocks/block_kinds.c',
     'blocks/block_port.c',
+    'blocks/directory_overlaps.c',
     'blocks/files_block.c',
     'blocks/relay_block.c',
     'certificate_problems.c',

@@ -3,9 +3,9 @@
 #include "core/service/dropped_settings.h"
 #include "core/service/lost_check.h"
 #include "core/service/name_list.h"
-#include "core/service/relay_tag.h"
 #include "core/service/rule_tags.h"
 #include "core/service/tags.h"
+#include "modules/roles/host/block_ports.h"
 #include "modules/roles/host/extension.h"
 #include "modules/roles/host/host.h"
 
@@ -92,33 +92,6 @@ static enum hm_status check_address(const struct hm_host *host, const struct hm_
     return HM_BAD_ARGUMENT;
 }
 
-/* Services on loopback trust local clients, so only root may direct the checks there. Without the
- * tag, the checks would test the relay, which stays open. On failure, puts a message in `why`.
- * `before` may be nullptr. */
-static enum hm_status check_relay(const struct hm_host_service *own,
-                                  const struct hm_host_service *before, bool is_privileged,
-                                  struct hm_buf *why)
-{
-    const struct hm_service *service = &own->service;
-    const char *target = hm_tags_relay_text(service->tags, service->tags_count);
-    const char *previous =
-        before ? hm_tags_relay_text(before->service.tags, before->service.tags_count) : "";
-    const bool may_set = is_privileged && !hm_host_container(own);
-    if (strcmp(target, previous) == 0 || (*target && may_set)) {
-        return HM_OK;
-    }
-    if (*target) {
-        hm_buf_append_text(why, "cannot set the tag " HM_RELAY_TAG ", which belongs to a relay. "
-                                "Run `hivemind announce --to` as root");
-    } else {
-        hm_buf_printf(why,
-                      "cannot replace service '%s': port %u belongs to a relay. Repeat --to, or "
-                      "first run `hivemind withdraw %s %u`",
-                      service->name.text, service->port, service->name.text, service->port);
-    }
-    return HM_DENIED;
-}
-
 static bool is_successor(const struct hm_service *added, const struct hm_service *old)
 {
     return hm_name_equal_nocase(&added->name, &old->name) ||
@@ -176,7 +149,7 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
     const char *container = hm_host_container(own);
     *status = check_address(host, own, is_privileged, why);
     if (*status == HM_OK) {
-        *status = check_relay(own, before, is_privileged, why);
+        *status = hm_block_ports_check(host, own, before, is_privileged, why);
     }
     if (*status != HM_OK) {
         ; /* `why` has the reason */

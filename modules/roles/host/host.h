@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/service/managed_check.h"
+#include "core/service/relay_tag.h"
 #include "modules/roles/host/port_tracker.h"
 #include "modules/roles/host/settings.h"
 
@@ -56,8 +57,8 @@ uint64_t hm_host_publish(struct hm_host *host);
 void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
                         struct hm_host_service *after);
 /* Announces a service, replacing any with the same identity. A custom address and a change of
- * HM_RELAY_TAG require `is_privileged`. If the service is rejected, returns NULL and sets `status`
- * and `why`. */
+ * HM_RELAY_TAG or HM_FILES_TAG require `is_privileged`. If the service is rejected, returns NULL
+ * and sets `status` and `why`. */
 struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_service *service,
                                          bool is_privileged, enum hm_status *status,
                                          struct hm_buf *why);
@@ -158,6 +159,8 @@ void hm_host_free_health_waits(struct hm_host *host);
 /* Returns the service's custom address, or else the host's first address, with the service's
  * port. */
 struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service *service);
+[[nodiscard]] struct hm_application hm_host_application(const struct hm_host *host,
+                                                        const struct hm_service *service);
 
 /* Handles the requests announce, withdraw and drain; HM_NOT_FOUND for others. */
 enum hm_status hm_host_request(struct hm_module_ctx *ctx, const struct hm_request *request);

@@ -16,6 +16,7 @@
 #include "core/wire/lost_port_request.h"
 #include "core/wire/service_refusals.h"
 #include "modules/modules.h"
+#include "modules/roles/host/block_ports.h"
 #include "modules/roles/host/extension.h"
 #include "modules/roles/host/host.h"
 #include "modules/roles/host/port_history_file.h"
@@ -232,18 +233,18 @@ static enum hm_status init_host(struct hm_module_ctx *ctx, const struct hm_conf_
     return HM_OK;
 }
 
-static struct hm_addr find_checked_addr(const struct hm_host *host,
-                                        const struct hm_service *service)
+struct hm_application hm_host_application(const struct hm_host *host,
+                                          const struct hm_service *service)
 {
     const struct hm_addr announced = hm_host_addr(host, service);
-    return hm_tags_application_address(service->tags, service->tags_count, &announced);
+    return hm_tags_application(service->tags, service->tags_count, &announced);
 }
 
 static void start_check(struct hm_host *host, struct hm_host_service *service,
                         enum hm_health health)
 {
     if (service->plan.every_ms != 0) {
-        struct hm_addr addr = find_checked_addr(host, &service->service);
+        struct hm_addr addr = hm_host_application(host, &service->service).listener;
         service->check =
             hm_check_new(&host->checks, &service->plan, &service->service.name, &addr, health);
     }
@@ -270,6 +271,7 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
     if (status != HM_OK) {
         return status;
     }
+    hm_block_ports_drop_conflicts(host);
     hm_host_extension_start(host);
     hm_host_load_drains(host);
     for (size_t i = 0; i < host->settings.services.count; i++) {
@@ -294,7 +296,9 @@ void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
                         struct hm_host_service *after)
 {
     if (before && !hm_host_container(before) == !hm_host_container(after)) {
-        after->history = before->history;
+        if (before->application_port == after->application_port) {
+            after->history = before->history;
+        }
         after->crash = before->crash;
     }
     /* After `undrain`, only a pass releases the instance, even if its check is replaced. */
@@ -310,7 +314,7 @@ void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
     if (is_held && after->plan.reported) {
         health = HM_HEALTH_UNKNOWN; /* hm_check_wait cannot hold a TTL check */
     }
-    struct hm_addr addr = find_checked_addr(host, &after->service);
+    struct hm_addr addr = hm_host_application(host, &after->service).listener;
     after->service.draining = hm_host_is_drained(host, after);
     if (before && before->check && hm_check_matches_plan(before->check, &after->plan, &addr)) {
         after->check = before->check;
@@ -355,6 +359,7 @@ static void reload_config(struct hm_module_ctx *ctx, const struct hm_conf_node *
         hm_host_carry_over(host, replaced, own);
     }
     carry_announcements(host, &before.services);
+    hm_block_ports_drop_conflicts(host);
     if (host->extension) {
         host->extension->reload(host);
     }

@@ -4,6 +4,7 @@ module = {
   'sources': files(
     'announce_requests.c',
     'announcement_store.c',
+    'block_ports.c',
     'drained_services.c',
     'extension.c',
     'health_checks/check.c',

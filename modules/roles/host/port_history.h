@@ -7,7 +7,7 @@
 constexpr size_t HM_PORT_PARTNERS_MAX = 32;
 
 /* The comparison of a service with its *neighbors*: the services with another name, and with the
- * same protocol, address and port. */
+ * same protocol and application (hm_application_is_shared). */
 enum hm_port_comparison : uint8_t {
     HM_PORT_COMPARISON_DUE,
     HM_PORT_COMPARISON_RUNNING, /* waits for a scan */

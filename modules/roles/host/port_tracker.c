@@ -35,16 +35,16 @@ static bool is_udp(const struct hm_host_service *own)
 static bool are_neighbors(const struct hm_host *host, const struct hm_host_service *a,
                           const struct hm_host_service *b)
 {
-    if (a->service.port != b->service.port ||
+    if (a->application_port != b->application_port ||
         hm_name_equal_nocase(&a->service.name, &b->service.name) || is_udp(a) != is_udp(b)) {
         return false;
     }
     if (hm_host_is_crash_remnant(a) || hm_host_is_crash_remnant(b)) {
         return false;
     }
-    const struct hm_addr first = hm_host_addr(host, &a->service);
-    const struct hm_addr second = hm_host_addr(host, &b->service);
-    return hm_addr_equal(&first, &second);
+    const struct hm_application first = hm_host_application(host, &a->service);
+    const struct hm_application second = hm_host_application(host, &b->service);
+    return hm_application_is_shared(&first, &second);
 }
 
 /* Iterates over the neighbors of `own`. Start with `*cursor` 0. Returns nullptr at the end. */
@@ -118,11 +118,13 @@ static void start_scan(struct hm_host *host)
             own->history.scan = HM_PORT_SCAN_RUNNING;
             own->history.query_index = (uint32_t)count;
             HM_APPEND(queries, count) = (struct hm_port_query){
-                .addrs = {hm_host_addr(host, &own->service)},
+                .addrs = {hm_host_application(host, &own->service).listener},
                 .addr_count = 1,
                 .udp_only = is_udp(own),
                 .lists_sockets = true,
-                .may_be_remote = !hm_addr_is_none(&own->address),
+                /* The other queries must all have the host's address. */
+                .may_be_remote =
+                    !hm_addr_is_none(&own->address) || own->application_port != own->service.port,
             };
         }
     }
@@ -257,14 +259,14 @@ static bool update_displacements(const struct hm_host *host)
     uint8_t container_ports[(UINT16_MAX + 1) / 8] = {};
     bool has_changed = false;
     HM_EACH(services->items, services->count, own) {
-        uint16_t port = (*own)->service.port;
+        uint16_t port = (*own)->application_port;
         if (hm_host_container(*own)) {
             container_ports[port / 8] |= (uint8_t)(1u << port % 8);
         }
     }
     HM_EACH(services->items, services->count, own) {
         struct hm_port_history *history = &(*own)->history;
-        uint16_t port = (*own)->service.port;
+        uint16_t port = (*own)->application_port;
         bool has_container = container_ports[port / 8] & 1u << port % 8;
         bool was_displaced = history->is_displaced;
         history->is_displaced = history->is_lost && has_container && is_displaced(host, *own);
@@ -347,7 +349,7 @@ void hm_port_tracker_on_request(const struct hm_host *host, const struct hm_role
     struct hm_bytes words = request->body;
     struct hm_name service;
     struct hm_name port_text;
-    struct hm_reply reply = {};
+    HM_LOCAL(hm_buf, body);
     if (!hm_text_name(&words, &service) || !hm_text_name(&words, &port_text)) {
         hm_module_reply(host->ctx, request->token, &(struct hm_reply){.status = HM_BAD_ARGUMENT});
         return;
@@ -358,8 +360,9 @@ void hm_port_tracker_on_request(const struct hm_host *host, const struct hm_role
             (*own)->service.port == port && hm_name_equal_nocase(&(*own)->service.name, &service);
         const struct hm_host_service *old = is_selected ? find_previous_owner(host, *own) : nullptr;
         if (old) {
-            reply.body = hm_name_bytes(&old->service.name);
+            hm_buf_printf(&body, "%s %u", old->service.name.text, old->service.port);
+            break;
         }
     }
-    hm_module_reply(host->ctx, request->token, &reply);
+    hm_module_reply(host->ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }

@@ -61,7 +61,9 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service,
         *own->plan.next = hm_check_plan_of_tags(service, host);
     }
     const struct hm_addr target = hm_tags_relay_target(service->tags, service->tags_count);
+    own->application_port = service->port;
     if (!hm_addr_is_none(&target)) { /* the relay stays open when the application stops */
+        own->application_port = target.port;
         hm_check_plan_add_port_check(&own->plan);
     }
     bool is_udp =

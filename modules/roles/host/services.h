@@ -25,6 +25,7 @@ struct hm_host_service {
     struct hm_check_plan plan; /* the health check's settings; owns its strings */
     struct hm_check *check;    /* NULL: the service has no check, or the check has not been
                                   started */
+    uint16_t application_port; /* of the target of a relay, or else of the service */
     struct hm_port_history history;
     enum hm_container_crash crash;
 };

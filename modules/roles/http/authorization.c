@@ -4,6 +4,7 @@
 
 #include "core/io/os/interface_addresses.h"
 #include "core/service/check_tag.h"
+#include "core/service/files_tag.h"
 #include "core/service/managed_check.h"
 #include "core/service/relay_tag.h"
 #include "core/service/tags.h"
@@ -240,11 +241,17 @@ bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce
                        "' are reserved for containers; use a different ID");
         return false;
     }
-    /* The host role cannot refuse the tag, because this role's requests are privileged. */
+    /* The host role cannot refuse these tags, because this role's requests are privileged. */
     if (*hm_tags_relay_text(announce->tags, announce->tags_count)) {
         hm_http_refuse(call, 403,
                        "the tag " HM_RELAY_TAG " belongs to a relay, which the API cannot create "
                        "or change. Run `hivemind announce --to` as root");
+        return false;
+    }
+    if (hm_tags_have_files(announce->tags, announce->tags_count)) {
+        hm_http_refuse(call, 403,
+                       "the tag " HM_FILES_TAG " belongs to a directory, which the API cannot "
+                       "publish or change. Run `hivemind announce --files` as root");
         return false;
     }
     if (!hm_http_covers(call, name) || !*scope) {

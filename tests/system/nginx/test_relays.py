@@ -6,6 +6,7 @@ import http.client
 import http.server
 import json
 import re
+import signal
 import socket
 import threading
 
@@ -13,6 +14,7 @@ import pytest
 
 from block_machine import is_open, start_machine
 from cluster import DEADLINE_S, until
+from site_file import force, route, site
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
 
@@ -156,3 +158,46 @@ def test_only_the_option_sets_the_target(machine):
     for service in {"name": "api", "port": 3024, "tags": ["hivemind.to=127.0.0.1:3020"]}, {"name": "notes", "port": 3021}:
         status, error = machine.call_api("POST", "/services", json.dumps(service))
         assert status == 403 and "belongs to a relay" in error
+
+
+def test_the_review_of_shared_ports_compares_the_targets(machine):
+    force(machine.node, site("panel.corp.internal", "panel", route("/admin", allow="none")))
+    shares = "the public service {} shares 127.0.0.1:3030 with the restricted service panel, so its clients reach /admin"
+    with run_application(3030), run_application(3030, address="127.0.0.2"):
+        machine.run("announce", "panel", 3031, "--to", "127.0.0.1:3030", "--wait-healthy=20s")
+        warning = machine.run("announce", "twin", 3032, "--to", "127.0.0.1:3030", "--vhost", "twin.corp.internal").stderr
+        assert shares.format("twin") in warning and "`hivemind withdraw twin 3032`" in warning
+        assert shares.format("plain") in machine.run("announce", "plain", 3030, "--vhost", "plain.corp.internal").stderr
+        report = machine.run("doctor", code=None).stdout
+        assert shares.format("twin") in report and shares.format("plain") in report
+        assert "service apart shares" not in machine.run("announce", "apart", 3033, "--to", "127.0.0.2:3030").stderr
+
+
+def test_a_target_can_change_hands(machine):
+    force(machine.node, site("store.corp.internal", "store"), site("vault.corp.internal", "vault", allow="none"))
+    with run_application(3040):
+        machine.run("announce", "store", 3041, "--to", "127.0.0.1:3040", "--wait-healthy=20s")
+        machine.run("announce", "alias", 3040)  # waits until the node has listed the sockets
+        machine.run("withdraw", "alias")
+    with run_application(3040):
+        for arguments in [3042, "--to", "127.0.0.1:3040"], [3040]:
+            error = machine.run("announce", "vault", *arguments, code=1).stderr
+            assert "port 3040 has changed hands: store is still" in error and "`hivemind withdraw store 3041`" in error
+        machine.run("withdraw", "store")
+        machine.run("announce", "vault", 3040)
+
+
+def test_the_host_reserves_the_port_of_a_block(machine):
+    machine.run("announce", "relayed", 3061, "--to", "127.0.0.1:3060")
+    machine.publish("served", 3062, machine.create("served", {"index.html": "served"}))
+    for service, reason in (({"name": "guest", "port": 3061}, "belongs to service relayed"), ({"name": "guest", "port": 3062}, "belongs to service served"),
+                            ({"name": "served", "port": 3062}, "Repeat --files"),
+                            ({"name": "guest", "port": 3063, "tags": ["hivemind.files"]}, "belongs to a directory")):
+        status, error = machine.call_api("POST", "/services", json.dumps(service))
+        assert status == 403 and reason in error, service
+
+    config = machine.node.file.read_text()
+    machine.node.file.write_text(config + "services: [{name: guest, port: 3061}, {name: guest, port: 3064}]\n")
+    machine.node.signal(signal.SIGHUP)
+    ports = until("the reload is published", lambda: [one["addr"].rpartition(":")[2] for one in machine.node.poll_json("services", "guest") or []])
+    assert ports == ["3064"] and machine.node.logged("port 3061 belongs to service relayed")

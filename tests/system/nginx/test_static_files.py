@@ -14,7 +14,7 @@ import previous_release
 from block_machine import is_open, start_machine
 from cluster import DEADLINE_S, free_ports, until
 from nginx_program import nginx_command
-from site_file import apply, route, site
+from site_file import apply, force, route, site
 from site_logins import encode_credentials, list_users
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
@@ -221,6 +221,21 @@ def test_another_node_of_the_machine_leaves_a_block_alone(machine):
     assert "of the node at" in machine.run("announce", "shop", 8091, "--files", root, code=1, node=other).stderr
     machine.run("withdraw", "shop", code=3, node=other)
     assert machine.block(8091).exists() and machine.get("shop") == "200 shop"
+
+
+def test_overlapping_directories_are_reviewed(machine):
+    root = machine.create("portal", {"index.html": "home", "admin/index.html": "secret", "administration/index.html": "open"})
+    (machine.www / "portal-link").symlink_to(root)
+    force(machine.node, site("portal.corp.internal", "portal", route("/admin", allow="none")), site("inner.corp.internal", "inner", allow="none"))
+    machine.run("announce", "portal", 8101, "--files", root)
+    shares = "the public service {} shares files with the restricted service {}, so its clients read them at {} without"
+    assert shares.format("part", "portal", "/") in machine.publish("part", 8102, root / "admin").stderr
+    assert shares.format("part", "portal", "/") in machine.run("doctor", code=None).stdout
+    assert shares.format("part", "portal", "/admin") in machine.publish("part", 8102, machine.www / "portal-link").stderr
+    assert "shares" not in machine.publish("part", 8102, root / "administration").stderr
+    machine.run("withdraw", "part")
+    assert shares.format("portal", "inner", "/administration") in machine.run("announce", "inner", 8103, "--files", root / "administration").stderr
+    machine.run("withdraw", "inner")
 
 
 @pytest.mark.full

@@ -131,6 +131,8 @@ bool hm_doctor_query(struct hm_doctor *doctor, const struct hm_message *question
 json_t *hm_doctor_query_role(struct hm_doctor *doctor, const char *role, uint32_t number);
 /* Returns the timeout for a request to a role, in milliseconds. */
 uint32_t hm_doctor_role_timeout_ms(const struct hm_doctor *doctor);
+/* Requests a review of core/wire/setting_review.h, and reports each warning as a note. */
+void hm_doctor_note_review(struct hm_doctor *doctor, uint32_t number, struct hm_bytes body);
 /* Queries the status, and retries for a few seconds while the node is joining, so that a node
  * that has just started is not reported. */
 void hm_doctor_query_status(struct hm_doctor *doctor);

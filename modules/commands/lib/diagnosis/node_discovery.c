@@ -452,3 +452,18 @@ void hm_doctor_fini(struct hm_doctor *doctor)
     hm_buf_fini(&doctor->errors);
     hm_conf_errors_fini(&doctor->config_errors);
 }
+
+void hm_doctor_note_review(struct hm_doctor *doctor, uint32_t number, struct hm_bytes body)
+{
+    const struct hm_message query =
+        HM_MSG(role_call, .role = hm_name_of("control"), .number = number, .body = body,
+               .timeout_ms = hm_doctor_role_timeout_ms(doctor));
+    struct hm_message reply;
+    struct hm_bytes line;
+    if (!doctor->has_control || !hm_doctor_query(doctor, &query, HM_MSG_answer, &reply)) {
+        return; /* other checks report a control plane that is unavailable */
+    }
+    while (hm_text_line(&reply.answer.data, &line)) {
+        hm_doctor_note(doctor, "%.*s", HM_TEXT(line));
+    }
+}

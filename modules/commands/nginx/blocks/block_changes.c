@@ -5,6 +5,7 @@
 #include "core/programs/hivemind/local_system/generated_file.h"
 #include "modules/commands/nginx/blocks/block_file.h"
 #include "modules/commands/nginx/blocks/block_port.h"
+#include "modules/commands/nginx/blocks/directory_overlaps.h"
 #include "modules/commands/nginx/nginx_children.h"
 #include "ngx_hivemind/config_reader/config_tree.h"
 
@@ -337,4 +338,5 @@ const struct hm_block_hooks hm_nginx_block_hooks = {
     .end_change = end_change,
     .has_blocks = has_blocks,
     .delete_blocks = delete_blocks,
+    .list_overlaps = hm_directory_overlaps_list,
 };

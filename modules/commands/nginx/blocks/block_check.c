@@ -1,7 +1,9 @@
 /* Checks that the guarded blocks of this machine match its instances, which a restore or a
  * `withdraw` without root can separate. */
+#include "core/wire/setting_review.h"
 #include "modules/commands/nginx/admin.h"
 #include "modules/commands/nginx/blocks/block_file.h"
+#include "modules/commands/nginx/blocks/directory_overlaps.h"
 
 static bool is_block_of(const struct hm_block_file *file, const struct hm_instance_view *instance)
 {
@@ -16,6 +18,15 @@ static void add_fix(struct hm_doctor *doctor, const struct hm_name *service, uin
     const struct hm_block_template *template = hm_block_get_template(kind);
     hm_doctor_fix(doctor, "hivemind withdraw %s %u  # or repeat `hivemind announce` with %s %s",
                   service->text, port, template->option, template->value);
+}
+
+static void note_shared_directories(struct hm_doctor *doctor, const struct hm_name *host)
+{
+    HM_LOCAL(hm_buf, body);
+    hm_buf_printf(&body, "%s 0\n", host->text);
+    if (hm_directory_overlaps_list(&doctor->client, 0, &body)) {
+        hm_doctor_note_review(doctor, HM_SHARED_DIRECTORIES_REQUEST, hm_buf_view(&body));
+    }
 }
 
 void hm_check_nginx_blocks(struct hm_doctor *doctor)
@@ -48,5 +59,8 @@ void hm_check_nginx_blocks(struct hm_doctor *doctor)
                               hm_block_get_template(kind)->option);
             add_fix(doctor, &instance->service, instance->addr.port, kind);
         }
+    }
+    if (own->instances_count) {
+        note_shared_directories(doctor, &own->instances[0].host);
     }
 }

@@ -81,6 +81,18 @@ def test_a_container_closes_the_instances_whose_port_it_takes(machine, check):
     machine.expect(wiki=None, alias="healthy")
 
 
+def test_a_container_closes_the_instance_whose_relay_target_it_takes(machine):
+    listener = machine.listen()
+    machine.node.file.write_text(machine.node.text + f"services: [{{name: shop, port: 1, tags: ['hivemind.to=127.0.0.1:{machine.port}']}}]\n")
+    machine.node.signal(signal.SIGHUP)
+    machine.expect(shop="healthy")
+    machine.expect_served("shop")
+    listener.close()
+    machine.run_wiki()
+    until("the relay is displaced", lambda: machine.node.logged("rule=lost_port"))
+    machine.expect(shop="closed")
+
+
 def test_the_notice_and_the_closed_instance_outlast_a_reload_and_a_restart(machine):
     notices = {("lost_port", "shop"), ("lost_port", "alias")}
     machine.start_shop().close()

@@ -43,4 +43,7 @@ struct hm_block_hooks {
     /* Deletes those blocks, and waits until their ports are closed. Returns the exit code. */
     int (*delete_blocks)(const struct hm_client *node, const struct hm_name *service,
                          uint16_t port);
+    /* Appends the lines of HM_SHARED_DIRECTORIES_REQUEST for the block on `port`, or for all blocks
+     * if `port` is 0. Returns false if there are no such lines. */
+    bool (*list_overlaps)(const struct hm_control_client *node, uint16_t port, struct hm_buf *out);
 };

@@ -204,3 +204,9 @@ int hm_service_delete_blocks(const struct hm_client *node, const struct hm_name 
 {
     return find_hooks()->delete_blocks(node, service, port);
 }
+
+bool hm_block_list_overlaps(const struct hm_client *node, uint16_t port, struct hm_buf *out)
+{
+    const struct hm_block_hooks *hooks = find_hooks();
+    return hooks && hooks->list_overlaps(&node->control, port, out);
+}

@@ -48,3 +48,6 @@ void hm_block_end_change(struct hm_block_change *change, bool is_kept);
 /* Deletes the blocks that hm_service_has_blocks has found. Returns the exit code. */
 [[nodiscard]] int hm_service_delete_blocks(const struct hm_client *node,
                                            const struct hm_name *service, uint16_t port);
+/* Calls the hook `list_overlaps`. */
+[[nodiscard]] bool hm_block_list_overlaps(const struct hm_client *node, uint16_t port,
+                                          struct hm_buf *out);

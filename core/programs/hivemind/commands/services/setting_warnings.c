@@ -1,7 +1,10 @@
 #include "core/programs/hivemind/commands/services/setting_warnings.h"
 
+#include "core/programs/hivemind/commands/services/block_options.h"
 #include "core/programs/hivemind/framework/reviews.h"
 #include "core/service/availability.h"
+#include "core/service/files_tag.h"
+#include "core/service/relay_tag.h"
 #include "core/service/site_settings.h"
 #include "core/service/split_protocols.h"
 #include "core/wire/lost_port_request.h"
@@ -119,7 +122,13 @@ static bool warn_other_versions(struct hm_client *client, const struct hm_announ
 
 /* ---- reviews by a control node ---- */
 
-/* Returns true, after printing an error, if another service has lost the announced port. */
+static uint16_t find_application_port(const struct hm_announce *announce)
+{
+    const struct hm_addr announced = {.port = announce->port};
+    return hm_tags_application_address(announce->tags, announce->tags_count, &announced).port;
+}
+
+/* Returns true, after printing an error, if another service has lost the application's port. */
 static bool report_lost_port(struct hm_client *client, const struct hm_announce *announce)
 {
     HM_LOCAL(hm_buf, body);
@@ -127,16 +136,28 @@ static bool report_lost_port(struct hm_client *client, const struct hm_announce 
     hm_buf_printf(&body, "%s %u", announce->service.text, announce->port);
     hm_review_request(client, "host", HM_LOST_PORT_REQUEST, hm_buf_view(&body), &old);
     if (old.size) {
+        struct hm_bytes words = hm_buf_view(&old);
+        const struct hm_bytes name = hm_text_word(&words);
         hm_print_error("port %u has changed hands: %.*s is still registered there, but the "
                        "application that it was announced for has stopped or restarted. One "
                        "service on this port offers pages that another restricts, so its clients "
                        "bypass that allowlist or login. Run "
-                       "`hivemind withdraw %.*s %u`, or announce %.*s again if both services are "
+                       "`hivemind withdraw %.*s`, or announce %.*s again if both services are "
                        "one application. The announcement of %s remains in effect",
-                       announce->port, HM_TEXT(old), HM_TEXT(old), announce->port, HM_TEXT(old),
+                       find_application_port(announce), HM_TEXT(name), HM_TEXT(old), HM_TEXT(name),
                        announce->service.text);
     }
     return old.size > 0;
+}
+
+static void warn_shared_directories(struct hm_client *client, const struct hm_announce *announce,
+                                    const struct hm_name *host, uint64_t index)
+{
+    HM_LOCAL(hm_buf, body);
+    hm_buf_printf(&body, "%s %llu\n", host->text, (unsigned long long)index);
+    if (hm_block_list_overlaps(client, announce->port, &body)) {
+        hm_review_print(client, "control", HM_SHARED_DIRECTORIES_REQUEST, hm_buf_view(&body));
+    }
 }
 
 bool hm_shared_port_is_leaking(struct hm_client *client, const struct hm_announce *announce,
@@ -146,16 +167,21 @@ bool hm_shared_port_is_leaking(struct hm_client *client, const struct hm_announc
     if (!hm_hint_query(client, &HM_MSG(own_instances_query), HM_MSG_instances_reply, &reply)) {
         return false;
     }
+    const struct hm_instances_reply *own = &reply.instances_reply;
+    if (own->instances_count && hm_tags_have_files(announce->tags, announce->tags_count)) {
+        warn_shared_directories(client, announce, &own->instances[0].host, index);
+    }
+    const uint16_t port = find_application_port(announce);
     const struct hm_instance_view *other =
-        HM_FIND(reply.instances_reply.instances, reply.instances_reply.instances_count, one,
-                one->addr.port == announce->port &&
+        HM_FIND(own->instances, own->instances_count, one,
+                hm_tags_application_address(one->tags, one->tags_count, &one->addr).port == port &&
                     !hm_name_equal_nocase(&one->service, &announce->service));
     if (!other) {
         return false;
     }
     HM_LOCAL(hm_buf, body);
     HM_LOCAL(hm_buf, warnings);
-    hm_buf_printf(&body, "%s %u %llu", other->host.text, announce->port, (unsigned long long)index);
+    hm_buf_printf(&body, "%s %u %llu", other->host.text, port, (unsigned long long)index);
     hm_review_request(client, "control", HM_SHARED_PORTS_REQUEST, hm_buf_view(&body), &warnings);
     if (warnings.size && report_lost_port(client, announce)) {
         return true; /* the warnings can advise withdrawing the service that now has the port */

@@ -4,10 +4,10 @@
 
 #include "core/programs/hivemind/framework/cli.h"
 
-/* Prints to standard error which public services share the port of an announcement with a
- * restricted service. `index` is the announcement's event, or 0. Returns true, after printing an
- * error, if there are such services and another service has lost the port. Returns false if a query
- * fails. */
+/* Prints to standard error which public services share the application or the files of an
+ * announcement with a restricted service. `index` is the announcement's event, or 0. Returns true,
+ * after printing an error, if there are such services and another service has lost the port.
+ * Returns false if a query fails. */
 [[nodiscard]] bool hm_shared_port_is_leaking(struct hm_client *client,
                                              const struct hm_announce *announce, uint64_t index);
 /* Prints to standard error which settings of an announcement affect other versions of a split, and
