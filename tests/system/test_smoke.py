@@ -6,6 +6,7 @@ operating system: addresses, privileged ports, node names and paths."""
 
 import contextlib
 import http.server
+import json
 import random
 import re
 import subprocess
@@ -135,6 +136,7 @@ def test_the_readme_shows_excerpts_of_the_manual_setup():
 def test_the_site_file_of_the_readme_is_valid_as_written():
     """The block is not indented, because a shell would then miss the end of its here-document."""
     command = replace_once(read_block("sh", "site apply", README), "hivemind site apply", f"{HIVEMIND} site check")
+    command = replace_once(command, "DIGEST", json.loads(hivemind("password", "alice", "--format", "json").stdout)["digest"])
     subprocess.run(["sh", "-ec", command], stdin=subprocess.DEVNULL, env=ENVIRONMENT, check=True)
 
 
