@@ -743,7 +743,7 @@ def test_doctor_reports_the_checks_that_need_root():
             member = f"--groups={groups[0]}" if groups else "--clear-groups"
             done = subprocess.run([*web.netns.inside, "setpriv", f"--reuid={STRANGER}", f"--regid={STRANGER}",
                                    member, program, "doctor", "-c", web.file, "--format", "json"],
-                                  env=web.env, capture_output=True, text=True, timeout=60, check=False)
+                                  env=web.env, capture_output=True, text=True, timeout=50, check=False)
             report = json.loads(done.stdout)
             assert not done.stderr and done.returncode == bool(report["findings"]), done
             return [f["check"] for f in report["findings"]], [u["check"] for u in report["skipped"]]

@@ -99,7 +99,8 @@ struct hm_doctor {
     const char *verdict; /* the summary from `status` */
     unsigned conditions; /* the codes from `status`: enum hm_node_condition */
     struct hm_control_reply control;
-    bool has_control; /* `control` is set */
+    bool has_control;       /* `control` is set */
+    unsigned timeout_count; /* requests to which the node got no response */
     struct hm_paths paths;
     /* The instances of this node, if it is a host. */
     struct hm_instances_reply services;

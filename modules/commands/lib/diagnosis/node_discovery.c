@@ -290,8 +290,12 @@ bool hm_doctor_query(struct hm_doctor *doctor, const struct hm_message *request,
 {
     hm_ms wait = (hm_ms)doctor->options->timeout_ms + 1500;
     for (int tries = 0; tries < BUSY_TRIES && doctor->answers; tries++) {
-        if (hm_control_request(&doctor->client, request, wait, want, &doctor->arena, reply) ==
-            HM_OK) {
+        const enum hm_status status =
+            hm_control_request(&doctor->client, request, wait, want, &doctor->arena, reply);
+        if (reply->kind == HM_MSG_answer && reply->answer.status == HM_UNREACHABLE) {
+            doctor->timeout_count++;
+        }
+        if (status == HM_OK) {
             return true;
         }
         doctor->answers = reply->kind != HM_MSG_NONE;
@@ -345,8 +349,10 @@ static bool has_names(const json_t *item)
 
 uint32_t hm_doctor_role_timeout_ms(const struct hm_doctor *doctor)
 {
-    /* Without a control plane, most roles cannot be found, and each request would time out. */
-    return doctor->has_control ? doctor->options->timeout_ms : ALONE_WAIT_MS;
+    /* Without a control plane, most roles cannot be found, and each request would time out. The
+     * same holds if the node has lost its connection since. A single timeout can be a slow role. */
+    const bool is_connected = doctor->has_control && doctor->timeout_count < 2;
+    return is_connected ? doctor->options->timeout_ms : ALONE_WAIT_MS;
 }
 
 json_t *hm_doctor_query_role(struct hm_doctor *doctor, const char *role, uint32_t number)
