@@ -6,6 +6,7 @@
 #include "core/programs/hivemind/problems/problem_query.h"
 #include "core/service/availability.h"
 #include "core/service/check_tag.h"
+#include "core/service/files_tag.h"
 #include "core/service/lost_check.h"
 #include "core/service/managed_check.h"
 #include "core/service/relay_tag.h"
@@ -132,8 +133,9 @@ static bool probe_instances(struct hm_doctor *doctor, bool is_nginx)
             hm_doctor_fix_on(doctor, one->host,
                              "nft list ruleset  # open TCP port %u in this firewall and in any "
                              "firewall on the path. If the address is on a container bridge, "
-                             "publish the port instead",
-                             one->addr.port);
+                             "publish the port instead. If %s is another device, check that the "
+                             "device is running",
+                             one->addr.port, HM_IP_TEXT(&one->addr));
             return false;
         }
     }
@@ -288,13 +290,23 @@ static bool is_port_closed(const struct hm_doctor *doctor, const struct hm_insta
     return !hm_addr_is_none(closed) && is_closed_at(closed, why);
 }
 
+/* nginx, and not the application, listens on the announced port of `--files` and `--to`. */
+static bool is_port_of_nginx(const struct hm_instance_view *instance, const struct hm_addr *addr)
+{
+    const bool has_block = hm_tags_have_files(instance->tags, instance->tags_count) ||
+                           *hm_tags_relay_text(instance->tags, instance->tags_count);
+    return hm_name_is(&instance->service, HM_SITES_SERVICE) ||
+           (has_block && hm_addr_equal(addr, &instance->addr));
+}
+
 /* An application on the machine's address is open to the network, without the rules of its site. */
 static void advise_listener(struct hm_doctor *doctor, const struct hm_instance_view *instance,
                             const struct hm_addr *closed)
 {
     const char *service = instance->service.text;
     struct hm_addr loopback;
-    if (hm_port_find_loopback_listener(closed, &loopback)) {
+    const bool is_nginx = is_port_of_nginx(instance, closed);
+    if (!is_nginx && hm_port_find_loopback_listener(closed, &loopback)) {
         hm_doctor_fix(doctor,
                       "# if this machine runs nginx, run `hivemind announce %s PORT --to %s`, with "
                       "a free PORT",
@@ -308,7 +320,7 @@ static void advise_listener(struct hm_doctor *doctor, const struct hm_instance_v
     hm_doctor_fix(doctor,
                   "# start %s so that it listens on %s; or, if the service no longer runs "
                   "here, remove it:",
-                  strcmp(service, HM_SITES_SERVICE) == 0 ? "nginx" : service, HM_ADDR_TEXT(closed));
+                  is_nginx ? "nginx" : service, HM_ADDR_TEXT(closed));
 }
 
 /* Checks the instances of this machine. Adds the name of each faulty service to `faulty`. */
@@ -323,7 +335,7 @@ static void check_local_instances(struct hm_doctor *doctor, const char *host, js
         size_t before = doctor->problems.count;
         struct hm_addr closed = {};
         bool is_closed = is_own && is_port_closed(doctor, instance, &closed, &why);
-        bool is_nginx = strcmp(service, HM_SITES_SERVICE) == 0;
+        bool is_nginx = is_port_of_nginx(instance, &closed);
         if (is_closed && is_nginx && hm_doctor_has_problem(doctor, "nginx-process")) {
             json_object_set_new(faulty, service, json_true()); /* that finding has the fix */
         } else if (is_closed) {
