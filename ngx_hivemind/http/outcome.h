@@ -22,6 +22,7 @@ struct ngx_http_hivemind_outcome {
     bool has_hidden_error;  /* the last attempt failed although no HTTP status shows that */
     bool lacks_status_line; /* the attempt in flight has received bytes that are not HTTP */
     bool withholds_file; /* the attempt in flight has received a file that the client may not get */
+    bool replaces_missing_file; /* the response is a page in place of a file that does not exist */
     /* Only for the check of a login: decides whether an answer is an error. */
     bool (*has_verdict)(const ngx_http_upstream_t *upstream);
     /* The handler of the proxying module, which this module wraps. */

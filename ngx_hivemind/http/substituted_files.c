@@ -49,7 +49,8 @@ static ngx_int_t withhold_response(struct ngx_http_hivemind_upstream_request *re
     header->hash = 0;
     upstream->cacheable = 0; /* a response from the cache would skip this check */
     HM_LOCAL(hm_buf, file);
-    if (header->value.len == 0 || header->value.data[0] != '/') {
+    request->outcome.replaces_missing_file = header->value.len && header->value.data[0] == '/';
+    if (!request->outcome.replaces_missing_file) {
         const struct hm_bytes directory = read_backend_path(upstream);
         hm_buf_append(&file, directory.data, directory.size);
     }

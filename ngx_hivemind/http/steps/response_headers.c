@@ -1,13 +1,19 @@
 #include "ngx_hivemind/http/steps/response_headers.h"
 
 #include "ngx_hivemind/http/headers.h"
+#include "ngx_hivemind/http/outcome.h"
 #include "ngx_hivemind/http/site_request.h"
 #include "ngx_hivemind/http/steps/name.h"
 
 /* A browser that cached the redirect to a sign-in page would follow it forever. A cached error
- * would likewise outlast its cause. */
-static bool is_transient(ngx_uint_t status)
+ * would likewise outlast its cause, and so would the page that replaces a missing file. */
+static bool is_transient(const ngx_http_request_t *r)
 {
+    const struct ngx_http_hivemind_outcome *outcome = ngx_http_hivemind_find_last_outcome(r);
+    if (outcome && outcome->replaces_missing_file) {
+        return true;
+    }
+    const ngx_uint_t status = r->headers_out.status;
     return status >= NGX_HTTP_SPECIAL_RESPONSE && status != NGX_HTTP_MOVED_PERMANENTLY &&
            status != NGX_HTTP_NOT_MODIFIED && status != NGX_HTTP_PERMANENT_REDIRECT;
 }
@@ -20,8 +26,8 @@ static bool replace_header(void *context, const struct hm_response_header *heade
     if (name == NULL || value == NULL) {
         return false;
     }
-    if (is_transient(r->headers_out.status) &&
-        (strcasecmp(name, "Cache-Control") == 0 || strcasecmp(name, "Expires") == 0)) {
+    if ((strcasecmp(name, "Cache-Control") == 0 || strcasecmp(name, "Expires") == 0) &&
+        is_transient(r)) {
         return true;
     }
     ngx_http_hivemind_remove_header(r, name);

@@ -143,6 +143,26 @@ def test_a_substituted_file_keeps_its_allowlist(machine):
         assert get_page(machine, name, path) == (200, page), (name, path)
 
 
+def test_the_page_for_a_missing_file_is_not_cached_like_the_file(machine):
+    root = machine.create("viewer", {"index.html": "viewer", "assets/index.html": "list", "assets/ship.glb": "ship"})
+    machine.run("announce", "viewer", 8099, "--files", root, "--spa", "--wait-healthy=20s")
+    apply(machine.node, site("viewer.corp.internal", "viewer", route("/assets", response_headers={"Cache-Control": "max-age=999"})))
+    until("the site is served", lambda: machine.get("viewer") == "200 viewer")
+    for path, page, exists in ("ship.glb", b"ship", True), ("", b"list", True), ("gone.glb", b"viewer", False):
+        _, headers, body = machine.request("viewer", f"/assets/{path}")
+        assert (body, "max-age=999" in headers.get_all("Cache-Control")) == (page, exists)
+
+
+def test_doctor_names_nginx_as_the_listener_of_a_block():
+    with start_machine("") as alone:
+        alone.publish("docs", 8181, alone.create("docs", {"index.html": "docs"}))
+        alone.run("announce", "tool", 8182, "--to", "127.0.0.1:8183")
+        alone.proxy.stop()
+        report = alone.run("doctor", code=1).stdout
+        assert "start docs" not in report and "start tool" not in report and "nginx is not running" in report, report
+        alone.proxy.start()
+
+
 def test_bad_arguments_name_the_correction(machine):
     for arguments, advice in ((["--spa"], "needs --files"), (["--files", ""], "path of a directory"), (["--files", "//"], "whole file system"),
                               (["--files", "/srv/$host"], "symbolic link"), (["--files", "/srv/a\nb"], "symbolic link"),
