@@ -84,7 +84,8 @@ static const char *find_prefix_error(const struct hm_site_declaration *site, uin
         return "expected a path that begins with '/', such as /api";
     }
     if (prefix.size == 1) {
-        return "the prefix cannot be '/': set the `service` of the site instead";
+        return "the prefix cannot be '/': set the keys on the site instead. To redirect '/' "
+               "itself, use nginx's `return`";
     }
     if (prefix.size > PREFIX_BYTES_MAX) {
         return "a prefix is limited to 255 bytes";

@@ -91,7 +91,8 @@ static void print_next_steps(struct hm_cli *cli, const json_t *root)
     if (*url) {
         hm_cli_print(cli, "On each device, install %s", url);
     } else {
-        hm_cli_print(cli, "On each device, install the output of `hivemind https root`");
+        hm_cli_print(cli, "On each device, install the output of `hivemind https root --zone %s`",
+                     hm_json_text_at(root, "zone"));
     }
     hm_cli_print(cli, "and compare its SHA-256 fingerprint: %s",
                  hm_json_text_at(root, "fingerprint"));

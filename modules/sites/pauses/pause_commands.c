@@ -47,7 +47,7 @@ static void print_pause(struct hm_cli *cli, const char *service, const json_t *p
     hm_cli_print(cli, "  clients get status 503%s%s", networks.size ? ", except for " : "",
                  hm_buf_text(&networks));
     hm_cli_print(cli, "  streams, DNS and open connections are not affected");
-    hm_cli_print(cli, "  at %s, the pause continues, and becomes a critical problem",
+    hm_cli_print(cli, "  the pause does not end by itself; after %s, it is a critical problem",
                  hm_json_text_at(pause, "until"));
     hm_cli_print(cli, "  to end the pause: hivemind resume %s", service);
 }
@@ -86,7 +86,7 @@ static int change_pause(struct hm_cli *cli, const char *service, const struct hm
     }
     const long long total = json_integer_value(json_object_get(report, "total"));
     hm_cli_print(cli, "service %s is %s: committed, and applied by %lld of %lld nginx nodes",
-                 service, pause ? "paused" : "not paused",
+                 service, pause ? "paused" : "resumed",
                  total - (long long)json_array_size(json_object_get(report, "missing")), total);
     if (pause) {
         print_pause(cli, service, json_object_get(report, "pause"));

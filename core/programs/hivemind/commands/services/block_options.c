@@ -98,7 +98,8 @@ static void read_relay(const struct hm_invocation *invocation, struct argp_state
     static const char *const excluded[] = {"files", "spa", "address", "backend-https",
                                            "ttl",   "udp", nullptr};
     refuse_options(invocation, state, "--to", excluded,
-                   "the nginx of this machine permanently relays the port to an HTTP application");
+                   "the relay supports only an application with plain HTTP on this machine, and "
+                   "does not expire");
     if (HM_FIND(announce->tags, announce->tags_count, tag,
                 hm_name_is(&tag->name, HM_CHECK_TAG "none"))) {
         argp_error(state, "--to cannot be combined with --check none, because only the port check "
