@@ -8,6 +8,7 @@ const struct hm_http_route hm_http_get_status = {
     .right = HM_HTTP_READ,
     .help = "get the health summary and status details of this node",
     .handle = hm_http_respond_answer,
+    .question_fields = (const char *const[]){nullptr},
     .question = &HM_MSG(status_query),
     .reply = HM_MSG_status_reply,
     .example = "$URL/status",
