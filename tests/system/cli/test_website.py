@@ -73,4 +73,5 @@ def test_broken_links_are_detected():
 def test_navigation_lists_every_page():
     listed = re.findall(r": (\S+\.md)$", (ROOT / "mkdocs.yml").read_text(), re.MULTILINE)
     pages = [str(path.relative_to(ROOT / "docs")) for path in (ROOT / "docs").rglob("*.md")]
+    pages.append("changelog.md")  # assemble_manual.py copies CHANGELOG.md
     assert sorted(listed) == sorted(pages), set(listed) ^ set(pages)
