@@ -33,7 +33,8 @@ from model_refusals import has_alias_without_login, has_conflicting_aliases, is_
 from model_rules import PUBLIC, Declaration, Registration, Route
 
 # The options of `announce` that affect neither routing nor access.
-IRRELEVANT_OPTIONS = {"--help", "--socket", "--timeout", "--usage", "--version"}
+# --files, --spa and --to only put a block of nginx behind the port; test_static_files.py and test_relays.py cover the blocks.
+IRRELEVANT_OPTIONS = {"--files", "--spa", "--to", "--help", "--socket", "--timeout", "--usage", "--version"}
 REPEATED, FLAG = {"action": "append", "default": []}, {"action": "store_true"}
 ANNOUNCE_OPTIONS = {
     "--vhost": REPEATED, "--tag": REPEATED, "--internal": FLAG, "--force": FLAG,

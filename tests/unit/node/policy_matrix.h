@@ -6,7 +6,7 @@
 #include "core/node/runtime/policy.h"
 #include "tests/unit/node_cluster.h"
 
-#define MATRIX_KINDS 512u
+#define MATRIX_KINDS 1024u
 
 struct matrix {
     struct cluster cluster;
