@@ -4,6 +4,7 @@
 #include "core/io/os/text_file.h"
 #include "core/service/certificate_zones.h"
 #include "core/wire/legacy_phrases.h"
+#include "ngx_hivemind/https/issuer_record.h"
 #include "ngx_hivemind/https/private_ca.h"
 #include "ngx_hivemind/https/site_names.h"
 #include "ngx_hivemind/protocol/requests.h"
@@ -315,30 +316,17 @@ static struct hm_order_source describe_source(const struct hm_https *https,
         .is_by_dns = hm_bytes_has_prefix(authority->key, hm_bytes_of_text(ON "*."))};
 }
 
-struct hm_module_change hm_orders_record_issuer(const struct hm_acme_order *order, hm_ms until_ms,
-                                                struct hm_arena *arena)
-{
-    HM_LOCAL(hm_buf, value);
-    hm_buf_printf(&value, "%llu %llx", (unsigned long long)until_ms,
-                  (unsigned long long)order->source.ca_hash);
-    return hm_https_change(HM_HTTPS_ISSUER, hm_bytes_of_text(order->site),
-                           hm_arena_copy(arena, hm_buf_view(&value)), arena);
-}
-
 bool hm_orders_has_previous_issuer(const struct hm_https *https, struct hm_bytes site,
                                    hm_ms until_ms)
 {
-    const struct hm_module_record *issuer = hm_https_find(https, HM_HTTPS_ISSUER, site);
+    const struct hm_module_record *record = hm_https_find(https, HM_HTTPS_ISSUER, site);
     const struct hm_module_record *authority = find_acme_ca(https, site);
-    char text[64];
-    unsigned long long recorded_until_ms;
-    unsigned long long ca_hash;
-    if (!issuer || !authority || !hm_text_copy(issuer->value, text, sizeof text) ||
-        sscanf(text, "%llu %llx", &recorded_until_ms, &ca_hash) != 2) {
+    struct hm_issuer_record issuer;
+    if (!authority || !hm_issuer_record_read(record, &issuer)) {
         return false;
     }
     /* An upload, or an order by release 1.2, replaces the certificate but not the record. */
-    return recorded_until_ms == until_ms && ca_hash != hash_authority(authority);
+    return issuer.until_ms == until_ms && issuer.ca_hash != hash_authority(authority);
 }
 
 /* Returns an error message if this CA cannot issue certificates for the zone, otherwise NULL. */

@@ -10,7 +10,7 @@
  *   an order by compare-and-swap on this record; another node takes over after five minutes. During
  *   an order, HM_HTTPS_CHALLENGES_SCOPE has the http-01 response, which every nginx node serves,
  *   including those in other data centers.
- * - "issuer NAME": the expiry time of the last ordered certificate, and a hash of its CA's URL.
+ * - "issuer NAME": the CA of the last ordered certificate; see issuer_record.h.
  * - "account ": the encrypted account key, followed by the keys of up to three exposed accounts,
  *  which later orders deactivate. */
 #pragma once
@@ -36,10 +36,6 @@ void hm_orders_forget_site(const struct hm_https *https);
 /* Returns true if an automatic wildcard certificate covers the site, and the site has no separate
  * certificate. */
 bool hm_orders_is_covered(const struct hm_https *https, struct hm_bytes site);
-/* Returns the change that records the CA of the order, whose certificate expires at the
- * Unix time `until_ms`. The change points into `arena`. */
-struct hm_module_change hm_orders_record_issuer(const struct hm_acme_order *order, hm_ms until_ms,
-                                                struct hm_arena *arena);
 /* Returns true if the site's certificate, which expires at `until_ms`, was ordered from a CA other
  * than the site's current CA. Returns false if the issuer is unknown. */
 bool hm_orders_has_previous_issuer(const struct hm_https *https, struct hm_bytes site,

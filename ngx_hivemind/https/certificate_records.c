@@ -2,6 +2,7 @@
 
 #include "core/wire/feature.h"
 #include "ngx_hivemind/https/certificate_orders.h"
+#include "ngx_hivemind/https/issuer_record.h"
 #include "ngx_hivemind/https/private_ca.h"
 #include "ngx_hivemind/https/private_ca_requests.h"
 #include "ngx_hivemind/https/private_orders.h"
@@ -594,7 +595,9 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     }
     struct hm_module_change issuer = {};
     if (order) {
-        issuer = hm_orders_record_issuer(order, details.until_ms, &arena);
+        const struct hm_issuer_record record = {.until_ms = details.until_ms,
+                                                .ca_hash = order->source.ca_hash};
+        issuer = hm_issuer_record_store(&record, hm_bytes_of_text(order->site), &arena);
     }
     store_certificate(https, token, &names, hm_buf_view(&from_scratch), hm_buf_view(&next),
                       redirect, order ? &issuer : nullptr);

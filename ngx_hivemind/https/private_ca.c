@@ -1,5 +1,6 @@
 #include "ngx_hivemind/https/private_ca.h"
 
+#include "ngx_hivemind/https/issuer_record.h"
 #include "ngx_hivemind/https/site_names.h"
 
 #include <sodium.h>
@@ -73,43 +74,22 @@ bool hm_private_ca_find_selected(const struct hm_https *https,
     return hm_private_ca_find(https, zone, out);
 }
 
-/* Appends the end of the record "issuer NAME", which follows the expiry time. */
-static void append_issuer_mark(const struct hm_private_ca *ca, struct hm_buf *out)
-{
-    hm_buf_printf(out, " %llx " HM_PRIVATE_AUTHORITY, (unsigned long long)ca->hash);
-}
-
-struct hm_module_change hm_private_ca_record_issuer(const struct hm_private_ca *ca,
-                                                    struct hm_bytes site, hm_ms until_ms,
-                                                    struct hm_arena *arena)
-{
-    HM_LOCAL(hm_buf, value);
-    hm_buf_printf(&value, "%llu", (unsigned long long)until_ms);
-    append_issuer_mark(ca, &value);
-    return hm_https_change(HM_HTTPS_ISSUER, site, hm_arena_copy(arena, hm_buf_view(&value)), arena);
-}
-
 bool hm_private_ca_find_issuer(const struct hm_https *https, struct hm_bytes site,
                                struct hm_private_ca *out)
 {
-    const struct hm_module_record *issuer = hm_https_find(https, HM_HTTPS_ISSUER, site);
-    if (!issuer || !memmem(issuer->value.data, issuer->value.size, HM_PRIVATE_AUTHORITY,
-                           strlen(HM_PRIVATE_AUTHORITY))) {
+    const struct hm_module_record *record = hm_https_find(https, HM_HTTPS_ISSUER, site);
+    struct hm_issuer_record issuer;
+    if (!hm_issuer_record_read(record, &issuer) || !issuer.is_private) {
         return false;
     }
     /* An upload replaces the certificate, but not the record of its issuer. */
     const struct hm_module_record *certificate = hm_https_find(https, HM_HTTPS_SITE, site);
-    if (!certificate || certificate->index != issuer->index) {
+    if (!certificate || certificate->index != record->index) {
         return false;
     }
     for (struct hm_bytes zone = site; zone.size; zone = hm_parent_domain(zone)) {
-        HM_LOCAL(hm_buf, mark);
         struct hm_private_ca ca;
-        if (!hm_private_ca_find(https, zone, &ca)) {
-            continue;
-        }
-        append_issuer_mark(&ca, &mark);
-        if (memmem(issuer->value.data, issuer->value.size, mark.data, mark.size)) {
+        if (hm_private_ca_find(https, zone, &ca) && ca.hash == issuer.ca_hash) {
             *out = ca;
             return true;
         }

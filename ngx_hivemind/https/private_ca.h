@@ -4,8 +4,7 @@
  *   record was written, and the issuer's encrypted certificate and key.
  * - "on ZONE", with the value HM_PRIVATE_AUTHORITY: selects the CA for the sites in the zone.
  * - "trusted ZONE": all devices trust the root, so HTTP is redirected.
- * - "issuer NAME": as in certificate_orders.h, with a hash of the root, and HM_PRIVATE_AUTHORITY as
- *   a third word. */
+ * - "issuer NAME": see issuer_record.h. The same write must store the certificate. */
 #pragma once
 
 #include "ngx_hivemind/https/certificate_records.h"
@@ -47,11 +46,6 @@ struct hm_private_ca {
 
 /* Builds the change that stores a CA in `arena`. Uses `zone`, `root`, `sealed` and `is_exposed`. */
 struct hm_module_change hm_private_ca_store(const struct hm_private_ca *ca, struct hm_arena *arena);
-/* Builds the change that records `ca` as the issuer of the site's certificate, which expires at the
- * Unix time `until_ms`. The same write must store the certificate. */
-struct hm_module_change hm_private_ca_record_issuer(const struct hm_private_ca *ca,
-                                                    struct hm_bytes site, hm_ms until_ms,
-                                                    struct hm_arena *arena);
 
 /* Writes the roots to the certificate table, from which the workers serve them. */
 void hm_private_ca_publish_roots(const struct hm_https *https);

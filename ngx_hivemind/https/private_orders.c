@@ -2,6 +2,7 @@
 
 #include "ngx_hivemind/https/certificate_orders.h"
 #include "ngx_hivemind/https/certificate_signing.h"
+#include "ngx_hivemind/https/issuer_record.h"
 #include "ngx_hivemind/https/private_ca.h"
 #include "ngx_hivemind/https/site_names.h"
 
@@ -165,10 +166,12 @@ static bool add_site(const struct hm_https *https, const struct hm_private_ca *c
     hm_ms until = hm_certificate_details(hm_buf_view(&text), &details);
     hm_https_seal(https, hm_buf_view(&text), &sealed);
     hm_buf_printf(&renewal, "%llu", (unsigned long long)(until - RENEWAL_MARGIN_MS));
+    const struct hm_issuer_record record = {
+        .until_ms = until, .ca_hash = ca->hash, .is_private = true};
     const struct hm_module_change changes[CHANGES_PER_SITE] = {
         hm_https_change(HM_HTTPS_SITE, site, hm_arena_copy(arena, hm_buf_view(&sealed)), arena),
         hm_https_change(HM_HTTPS_ORDER, site, hm_arena_copy(arena, hm_buf_view(&renewal)), arena),
-        hm_private_ca_record_issuer(ca, site, until, arena),
+        hm_issuer_record_store(&record, site, arena),
         hm_https_change(HM_HTTPS_REDIRECT, site, (struct hm_bytes){}, arena)};
     HM_EACH(changes, CHANGES_PER_SITE, change) {
         write->changes[write->changes_count++] = *change;
