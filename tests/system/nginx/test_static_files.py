@@ -255,6 +255,11 @@ def test_overlapping_directories_are_reviewed(machine):
     assert "shares" not in machine.publish("part", 8102, root / "administration").stderr
     machine.run("withdraw", "part")
     assert shares.format("portal", "inner", "/administration") in machine.run("announce", "inner", 8103, "--files", root / "administration").stderr
+    for path, is_served in (".well-known/keys", True), (".well-known/.keys", False), (".well-known-old", False), (".git/.well-known", False):
+        (root / path).mkdir(parents=True)
+        (root / path / "key.txt").write_text("key")
+        assert (machine.get("portal", f"/{path}/key.txt") == "200 key") == is_served, path
+        assert ("shares" in machine.run("announce", "inner", 8103, "--files", root / path).stderr) == is_served, path
     machine.run("withdraw", "inner")
 
 

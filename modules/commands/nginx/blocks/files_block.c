@@ -10,6 +10,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
+/* The only name that is served although a dot precedes it (RFC 8615). */
+#define SERVED_DOT_NAME "well-known"
+
 /* Bounds the time that the search for a link adds to the command. */
 static constexpr size_t searched_entries_max = 100'000;
 
@@ -84,16 +87,29 @@ static void write_substitutions(bool is_spa, struct hm_buf *out)
     }
 }
 
+/* The first location of write_locations() applies this rule in nginx. */
+bool hm_files_block_hides(const char *path)
+{
+    for (const char *at = strstr(path, "/."); at; at = strstr(at + 1, "/.")) {
+        const char *name = at + strlen("/.");
+        if (!hm_text_is((struct hm_bytes){(const uint8_t *)name, strcspn(name, "/")},
+                        SERVED_DOT_NAME)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void write_locations(bool is_spa, struct hm_buf *out)
 {
-    hm_buf_append_text(out, "    location ~ \"/\\.(?!well-known(/|\\z))\" { return 404; }\n"
-                            "    # Reproducible builds keep the time and the size of a page.\n"
-                            "    location ~* \"\\.(s?html?|xhtml)\\z\" {\n"
-                            "        etag off;\n"
-                            "        if_modified_since off;\n"
-                            "        add_header Last-Modified \"\" always;\n"
-                            "        add_header " HM_NGINX_SUBSTITUTE_HEADER
-                            " $hivemind_substitute always;\n");
+    hm_buf_append_text(
+        out, "    location ~ \"/\\.(?!" SERVED_DOT_NAME "(/|\\z))\" { return 404; }\n"
+             "    # Reproducible builds keep the time and the size of a page.\n"
+             "    location ~* \"\\.(s?html?|xhtml)\\z\" {\n"
+             "        etag off;\n"
+             "        if_modified_since off;\n"
+             "        add_header Last-Modified \"\" always;\n"
+             "        add_header " HM_NGINX_SUBSTITUTE_HEADER " $hivemind_substitute always;\n");
     write_headers("        ", out);
     if (is_spa) {
         write_error_pages("        ", true, out);
@@ -178,8 +194,7 @@ void hm_files_block_report_unready(const struct hm_block_request *request, const
 
 static bool is_hidden(const FTSENT *entry)
 {
-    return entry->fts_level > FTS_ROOTLEVEL && entry->fts_name[0] == '.' &&
-           strcmp(entry->fts_name, ".well-known") != 0;
+    return entry->fts_level > FTS_ROOTLEVEL && hm_files_block_hides(strrchr(entry->fts_path, '/'));
 }
 
 void hm_files_block_warn_of_links(const struct hm_block_request *request)
