@@ -177,6 +177,22 @@ def test_an_ntlm_handshake_with_head_stays_on_one_connection(machine):
             assert (response.status, response.read()) == (status, b"")
 
 
+@pytest.mark.parametrize("chunk_size", [1, 4096])
+def test_interim_responses_do_not_replace_the_final_response(machine, chunk_size):
+    interim = b"HTTP/1.1 100 Continue\n\nHTTP/1.1 102 Processing\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\n\r\n"
+
+    def respond(handler):
+        handler.connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        for start in range(0, len(interim), chunk_size):
+            handler.wfile.write(interim[start:start + chunk_size])
+        reply(handler, 404 if handler.path == "/next" and len(service.requests) == 1 else 200)
+
+    service = Service(machine, respond, count=2)
+    for path in "/next", "/", "/cached", "/cached":
+        assert service.send("GET", path) == (200, None, b"page")
+    assert len(service.requests) == 4, "nginx retries /next, and caches the final response"
+
+
 def test_a_response_without_a_status_line_is_an_error_of_the_service(machine):
     service = Service(machine, lambda handler: reply(handler) if handler.path == "/" else handler.wfile.write(b"secret\n"), count=2)
     for path in "/bare", "/cached":
