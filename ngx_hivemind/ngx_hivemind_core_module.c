@@ -17,6 +17,7 @@
 #include "ngx_hivemind/process/master.h"
 #include "ngx_hivemind/process/shared_memory.h"
 #include "ngx_hivemind/process/table_loading.h"
+#include "ngx_hivemind/protocol/connection_limit.h"
 #include "ngx_hivemind/stream/hidden_clients.h"
 
 #include <ngx_event.h>
@@ -70,11 +71,38 @@ static void find_user(ngx_cycle_t *cycle, struct ngx_hivemind_conf *conf)
     }
 }
 
+/* With Debian's limits, 384 WebSockets of one site would make a worker refuse all other sites. A
+ * stated `worker_rlimit_nofile` stays, and so does the hard limit, which may be impossible to
+ * raise. */
+static void raise_connection_limit(ngx_cycle_t *cycle)
+{
+    ngx_core_conf_t *core = (ngx_core_conf_t *)ngx_get_conf(cycle->conf_ctx, ngx_core_module);
+    struct rlimit files;
+    if (!ngx_get_conf(cycle->conf_ctx, ngx_events_module) ||
+        getrlimit(RLIMIT_NOFILE, &files) != 0) {
+        return;
+    }
+    ngx_event_conf_t *events = ngx_event_get_conf(cycle->conf_ctx, ngx_event_core_module);
+    const bool has_stated_files = core->rlimit_nofile != NGX_CONF_UNSET;
+    const ngx_uint_t connections = hm_worker_connections(
+        events->connections, has_stated_files ? (uint64_t)core->rlimit_nofile : files.rlim_max);
+    /* `use select` cannot handle more than 1,024 descriptors. */
+    if (connections == events->connections || ngx_strcmp(events->name, "select") == 0) {
+        return;
+    }
+    events->connections = connections;
+    cycle->connection_n = connections;
+    if (!has_stated_files && files.rlim_cur < HM_WORKER_FILES_RAISED) {
+        core->rlimit_nofile = HM_WORKER_FILES_RAISED;
+    }
+}
+
 static char *init_conf(ngx_cycle_t *cycle, void *data)
 {
     struct ngx_hivemind_conf *conf = data;
     if (conf->configured) {
         find_user(cycle, conf);
+        raise_connection_limit(cycle);
         ngx_hivemind_check_stream_servers(cycle);
         if (ngx_http_hivemind_open_request_logs(cycle) != NGX_OK) {
             return NGX_CONF_ERROR;

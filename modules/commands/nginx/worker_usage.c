@@ -3,6 +3,7 @@
 #include "core/io/os/directory_listing.h"
 #include "core/io/os/text_file.h"
 #include "modules/commands/nginx/nginx_children.h"
+#include "ngx_hivemind/protocol/connection_limit.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -87,9 +88,13 @@ bool hm_worker_usage_measure(const struct hm_nginx_install *nginx, int master_pi
             logged_limit = find_logged_limit(hm_buf_view(&log), pid);
         }
     }
+    unsigned limit = nginx->worker_connections;
+    if (nginx->is_member) {
+        limit = (unsigned)hm_worker_connections(limit, busiest.files_max);
+    }
     /* The logged limit takes precedence, because the files may have changed without a reload. */
     busiest.was_exhausted = logged_limit != 0;
-    busiest.connections_max = logged_limit ? logged_limit : nginx->worker_connections;
+    busiest.connections_max = logged_limit ? logged_limit : limit;
     if (!busiest.files || !busiest.connections_max) {
         return false;
     }

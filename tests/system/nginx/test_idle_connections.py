@@ -1,6 +1,8 @@
 """Tests the pool of idle backend connections, in an nginx with one worker."""
 
 import contextlib
+import pathlib
+import re
 import resource
 import selectors
 import socket
@@ -108,7 +110,7 @@ class Lab:
 
     def configure(self, connections=768, files=1024, keepalive=64, timeout="1h"):
         """Starts a worker without connections. By default, they do not expire, so that no result depends on time."""
-        limits = f"worker_rlimit_nofile {files}; events {{ worker_connections {connections}; }}"
+        limits = f"worker_rlimit_nofile {files}; " * bool(files) + f"events {{ worker_connections {connections}; }}"
         self.proxy.reload_with({"conf": self.files["conf"].replace("events { }", limits),
                                 SITES: self.files[SITES].replace("keepalive 64; keepalive_timeout 1s",
                                                                  f"keepalive {keepalive}; keepalive_timeout {timeout}")})
@@ -193,6 +195,19 @@ def test_idle_connections_yield_to_requests(lab, connections, keepalive, request
     clients = lab.hold(requests)
     lab.backend.release()
     assert sum(map(has_status_200, clients)) == requests
+
+
+def test_a_worker_exceeds_the_limits_of_debian(lab):
+    if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 16384:
+        pytest.skip("the hard limit on open files is too low")
+    lab.configure(files=None)
+    clients = lab.hold(600)
+    assert lab.visit(1)
+    lab.backend.release()
+    assert all(map(has_status_200, clients))
+    master = lab.proxy.process.pid
+    children = pathlib.Path(f"/proc/{master}/task/{master}/children").read_text().split()
+    assert any(re.search(r"open files +16384", pathlib.Path(f"/proc/{pid}/limits").read_text()) for pid in children)
 
 
 @pytest.mark.full
