@@ -749,12 +749,12 @@ static void report_status_fields(struct hm_dns *dns)
             continue;
         }
         bool known = find_state(dns, zone, &state) == HM_OK;
-        if (known && state.stage == HM_DNSSEC_PENDING && is_exposed(dns, zone, &state) &&
+        if (known && state.stage >= HM_DNSSEC_PENDING && is_exposed(dns, zone, &state) &&
             !hm_dns_keys_lost(dns)) {
             snprintf(key, sizeof key, "failing key %s", zone);
             hm_module_status_field(
                 dns->ctx, key,
-                "a revoked machine also has the new key, which cannot be replaced until "
+                "a revoked machine also has the new key, which needs a second rollover after "
                 "the current rollover is complete; hivemind dns rollover %s",
                 zone);
         }

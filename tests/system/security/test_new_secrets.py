@@ -206,6 +206,20 @@ def test_no_ds_record_of_a_lost_key():
         assert "Discarded" in run_ok(last, "dns rollover", ZONE, "--lost", "--yes")
 
 
+def test_doctor_reports_a_revocation_at_the_end_of_a_rollover():
+    with Servers() as cluster:
+        server, = cluster.begin(1)
+        run_ok(server, "dns rollover", ZONE)
+        until("the zone has a second key", lambda: len(keys(server)) == 2, 60)
+        cluster.pass_time(3 * 3600)
+        until("the new key signs", lambda: "must be added to the parent zone" in server.facts()[f"dns.signed.{ZONE}"], 60)
+        run_ok(server, "dns rollover", ZONE, "--skip-ds-check")
+        until("the old key retires", lambda: "must be added" not in server.facts()[f"dns.signed.{ZONE}"])
+        assert f"failing key {ZONE}" not in server.facts()
+        run_ok(cluster.control, "revoke", "--secrets")
+        until("doctor reports the key", lambda: "needs a second rollover" in " ".join(server.cli("doctor").stdout.split()), 60)
+
+
 def test_lost_key_is_forgotten_by_a_server_without_the_zone():
     with Servers() as cluster:
         lost, last, other = cluster.begin(3)
