@@ -65,7 +65,7 @@ static int request_node_leave(struct hm_client *client, bool is_nginx)
                (reply.answer.status == HM_NO_QUORUM || reply.answer.status == HM_NOT_READY)) {
         hm_print_error(
             "if the old cluster is permanently lost or its cluster key has changed, stop "
-            "the node, then run this command again:\n"
+            "the node, then run this command again with --force:\n"
             "  systemctl stop hivemind%s",
             hm_setup_has_nginx_node() ? " nginx" : "");
     }

@@ -30,6 +30,7 @@ enum {
     KEY_DRY_RUN,
     KEY_MOVE,
     KEY_RENAME,
+    KEY_FORCE,
 };
 
 static const struct argp_option options[] = {
@@ -55,6 +56,8 @@ static const struct argp_option options[] = {
      "node without services"},
     {"rename", KEY_RENAME, "NEW", 0,
      "Leave the cluster and join it again as NEW, keeping the announced services"},
+    {"force", KEY_FORCE, NULL, 0,
+     "With --move or --rename, do not require that a control node or a store node is running"},
     {0},
 };
 
@@ -572,11 +575,36 @@ static enum hm_setup_move choose_move(const struct hm_invocation *invocation,
                                                                         : HM_SETUP_MOVE_OUT;
 }
 
+/* Only a running node can hand over its votes and replicas. Its files do not show whether it has
+ * already left. */
+static bool can_leave(const struct hm_invocation *invocation, enum machine_state standing)
+{
+    const struct join *own = invocation->own;
+    HM_LOCAL(hm_buf, name);
+    bool is_needed = own->present.roles & (HM_SETUP_CONTROL | HM_SETUP_STORE) &&
+                     standing != REVOKED &&
+                     choose_move(invocation, standing) != HM_SETUP_MOVE_CLONE;
+    if (!is_needed || own->present.runs || hm_invocation_option(invocation, KEY_FORCE) ||
+        !hm_setup_is_member(&name)) {
+        return true;
+    }
+    hm_print_error("cannot remove node %s from its cluster: the node is stopped, so the cluster "
+                   "could lose its quorum or the last replica of a dataset. Nothing was changed. "
+                   "If the node has already left, or its cluster is permanently lost, add --force. "
+                   "Otherwise start the node, and repeat this command:\n"
+                   "  systemctl start hivemind",
+                   hm_buf_text(&name));
+    return false;
+}
+
 /* Removes the machine from its current cluster, but only after the new cluster has accepted it. */
 static int move_machine(struct hm_invocation *invocation, const struct hm_token *token,
                         struct hm_bytes addresses, enum machine_state standing)
 {
     struct join *own = invocation->own;
+    if (!can_leave(invocation, standing)) {
+        return EXIT_FAILED;
+    }
     int code = hm_status_exit_code(enroll_machine(invocation, token, addresses, true));
     if (code == EXIT_OK && changes_name(own, standing)) {
         code = check_other_control(&own->enrolled);

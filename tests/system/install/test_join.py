@@ -289,7 +289,7 @@ def test_join_prints_a_working_fix_after_a_mistaken_init():
             second.run("mkdir /run/up /run/work; mount -t overlay -o lowerdir=/etc,upperdir=/run/up,workdir=/run/work none /etc; "
                        "cd /var/lib/hivemind; mount --bind m2 m2; ls m2 >/root/kept")  # nor is a mount point renamed, as a container's volume
             done = second.run(f"hivemind join --name m4 {token}", check=False)
-            print(second.run(re.search("keep its services, run:\n  (.*)", done.stderr)[1].replace("TOKEN", token)).stdout)
+            print(second.run(re.search("keep its services, run:\n  (.*)", done.stderr)[1].replace("TOKEN", f"--force {token}")).stdout)
             second.run("cd /var/lib; mountpoint hivemind/m2; ls hivemind.old*/m2 | grep -xf /root/kept")
             assert sorted(m["name"] for m in read(third, "members --all")["members"]) == ["m3", "m4", "m4-nginx"]
 
@@ -338,7 +338,7 @@ def test_a_machine_with_nginx_can_be_renamed():
         second.run("hivemind announce shop 8080 --vhost shop.home.arpa; hivemind announce mended 8080; hivemind drain mended")
         second.run("hivemind leave --socket /run/hivemind/m2-nginx.sock; hivemind leave")
         for name in "between", "m2":
-            output = second.run(f"hivemind join --rename {name} " + first.run("hivemind token create --roles dns,host,nginx").stdout).stdout
+            output = second.run(f"hivemind join --force --rename {name} " + first.run("hivemind token create --roles dns,host,nginx").stdout).stdout
             until("its services have followed it", lambda name=name: re.search(rf"\b{name}\b", first.run("hivemind services shop", check=False).stdout))
             assert "services again" not in output, output
         assert names() == ["m1", "m2", "m2-nginx"]

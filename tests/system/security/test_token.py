@@ -148,6 +148,27 @@ def test_join_reports_a_replaced_machine():
         assert warning in enroll_new_machine("--roles")
 
 
+@pytest.mark.needs("root", "mounts")
+@pytest.mark.namespaces("net")
+def test_a_stopped_control_node_moves_only_with_force():
+    with network() as (cluster, _, machine), Cluster() as old_cluster:
+        old = old_cluster.add("old", free_ports(1)[0], "control", "control: {bootstrap: true}\n").start()
+        until("the old cluster runs", old.is_healthy)
+        old.stop()
+        token = create(cluster.nodes["c1"])
+        script = ("for directory in /etc /run /var/lib; do mount -t tmpfs none $directory || exit; done; mkdir /etc/hivemind; "
+                  f'cp {old.file} /etc/hivemind/hivemind.yaml; cp {old_cluster.key} /etc/hivemind/cluster.key; "$@"; ls /etc')
+
+        def move(*options):
+            return subprocess.run([*machine.inside, "unshare", "--mount", "sh", "-c", script, "sh", HIVEMIND, "join", "--move", *options, token],
+                                  env=ENVIRONMENT, capture_output=True, text=True, timeout=60, check=False)
+
+        refusal = move()
+        assert "the node is stopped" in refusal.stderr and "hivemind.old" not in refusal.stdout, refusal
+        forced = move("--force", "--name", "db", "--roles", "host")  # the refusal has not consumed the token
+        assert "hivemind.old" in forced.stdout.split(), forced
+
+
 @pytest.mark.needs("root")
 def test_a_typed_token_is_not_echoed():
     """`join -` asks for the token on a terminal, and shows nothing of it, but what comes after an interruption."""
