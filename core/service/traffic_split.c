@@ -105,7 +105,8 @@ void hm_split_describe(const struct hm_split *split, struct hm_buf *out)
     }
 }
 
-void hm_split_write_command(const char *service, const struct hm_split *split, struct hm_buf *out)
+void hm_split_write_command(const char *service, const struct hm_split *split, bool is_forced,
+                            struct hm_buf *out)
 {
     bool resembles_option = HM_FIND(split->shares, split->count, share, share->tag.text[0] == '-');
     const char *option = "";
@@ -114,7 +115,7 @@ void hm_split_write_command(const char *service, const struct hm_split *split, s
     } else if (resembles_option) {
         option = "-- ";
     }
-    hm_buf_printf(out, "hivemind split %s %s", service, option);
+    hm_buf_printf(out, "hivemind split %s %s%s", service, is_forced ? "--force " : "", option);
     hm_split_describe(split, out);
 }
 

@@ -49,7 +49,8 @@ void hm_split_write(const struct hm_split *split, struct hm_buf *out);
 /* Appends the shares as the quoted arguments of `hivemind split`, such as "v1=90 v2=10". */
 void hm_split_describe(const struct hm_split *split, struct hm_buf *out);
 /* Appends the shell command that gives a service this split, or ends its split. */
-void hm_split_write_command(const char *service, const struct hm_split *split, struct hm_buf *out);
+void hm_split_write_command(const char *service, const struct hm_split *split, bool is_forced,
+                            struct hm_buf *out);
 
 /* Returns the request for the split of a service, which points into `arena`. */
 struct hm_message hm_split_query(const struct hm_name *service, uint32_t timeout_ms,

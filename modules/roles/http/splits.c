@@ -65,7 +65,8 @@ static const struct hm_conf_key keys[] = {
      .max = 100,
      .help = "the percentage of the requests for each tag; the percentages must add up to 100"},
     {"force", HM_CONF_FLAG, .fallback = "false",
-     .help = "list versions even if only some of them have the setting backend-https"},
+     .help = "change the split even if a working site becomes unavailable, or only some versions "
+             "have the setting backend-https"},
 };
 
 const struct hm_http_route hm_http_get_splits = {
@@ -90,7 +91,8 @@ const struct hm_http_route hm_http_put_split = {
     .subject = "name",
     .help = "divide the requests of a service among the instances with these tags, as `hivemind "
             "split` does. Send the request to a control node. `previous` has the shares that undo "
-            "the change. The status is 202 if the change is committed, but the nginx nodes in "
+            "the change, with `force` if `undo_needs_force` is true. The status is 202 if the "
+            "change is committed, but the nginx nodes in "
             "`missing` have not applied it. `total` counts the nginx nodes, except those in "
             "`failed`, which the cluster has removed. `mixed_protocols` is true if nginx now uses "
             "HTTPS for instances without that setting. `losses` lists the sites that the change "
@@ -101,7 +103,8 @@ const struct hm_http_route hm_http_put_split = {
     .answer = "{\"service\": \"web\", \"shares\": {\"v1\": 90, \"v2\": 10}, \"previous\": {\"v1\": "
               "100}, \"index\": 14, \"mixed_protocols\": false, \"total\": 2, \"missing\": [], "
               "\"failed\": [], "
-              "\"excludes_all\": false, \"excluded_vhosts\": [], \"losses\": []}",
+              "\"excludes_all\": false, \"excluded_vhosts\": [], \"losses\": [], "
+              "\"undo_needs_force\": false}",
     .varying = "shares previous",
 };
 
@@ -118,6 +121,6 @@ const struct hm_http_route hm_http_delete_split = {
     .answer = "{\"service\": \"web\", \"shares\": {}, \"previous\": {\"v2\": 100}, \"index\": 15, "
               "\"mixed_protocols\": false, "
               "\"total\": 2, \"missing\": [], \"failed\": [], \"excludes_all\": false, "
-              "\"excluded_vhosts\": [], \"losses\": []}",
+              "\"excluded_vhosts\": [], \"losses\": [], \"undo_needs_force\": false}",
     .varying = "shares previous",
 };

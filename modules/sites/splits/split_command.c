@@ -110,7 +110,8 @@ static int print_report(struct hm_cli *cli, const char *service, const struct hm
     json_t *missing = json_object_get(report, "missing");
     long long total = json_integer_value(json_object_get(report, "total"));
     hm_split_describe(split, &shares);
-    hm_split_write_command(service, &previous, &undo);
+    bool needs_force = json_is_true(json_object_get(report, "undo_needs_force"));
+    hm_split_write_command(service, &previous, needs_force, &undo);
     hm_cli_print(cli, "service %s %s%s: committed, and applied by %lld of %lld nginx nodes",
                  service, split->count ? "is split " : "has no split", hm_buf_text(&shares),
                  total - (long long)json_array_size(missing), total);
@@ -163,7 +164,9 @@ static int run_split(struct hm_cli *cli)
 
 static const struct hm_cli_option options[] = {
     {"clear", KEY_CLEAR, NULL, "End the split, so that all instances receive requests"},
-    {"force", KEY_FORCE, NULL, "List versions even if only some of them have --backend-https"},
+    {"force", KEY_FORCE, NULL,
+     "Change the split even if a working site becomes unavailable, or only some versions have "
+     "--backend-https"},
     {0},
 };
 

@@ -75,8 +75,7 @@ static enum hm_status check_instances(const struct hm_module_ctx *ctx,
 }
 
 /* Adds to `out` where the split excludes every healthy instance: in the whole service, or in some
- * of its virtual hosts. Such a split is not refused, because a rollback must also work if the new
- * version has added a virtual host. */
+ * of its virtual hosts. */
 static void describe_exclusions(const struct hm_service_availability *service, json_t *out)
 {
     json_t *excluded = json_array();
@@ -115,28 +114,69 @@ static void show_route_losses(const struct hm_module_ctx *ctx, const struct hm_n
     }
 }
 
-/* Adds the exclusions of the new split to `out`, and what the change makes unavailable. */
-static void describe_effect(const struct hm_module_ctx *ctx, const struct split_change *change,
-                            json_t *out)
+enum loss_kinds : uint8_t { ALL_LOSSES, WORKING_SITES };
+
+/* Returns what becomes unavailable if the split `to` replaces the split `from`. */
+static json_t *list_losses(const struct hm_module_ctx *ctx, const struct hm_name *service,
+                           const struct hm_split *from, const struct hm_split *to,
+                           enum loss_kinds kinds)
 {
     HM_LOCAL(hm_service_availability, before);
     HM_LOCAL(hm_service_availability, after);
     HM_LOCAL(hm_losses, losses);
     json_t *list = json_array();
-    hm_module_evaluate_split(ctx, &change->service, &change->previous, &before);
-    hm_module_evaluate_split(ctx, &change->service, &change->split, &after);
-    describe_exclusions(&after, out);
+    hm_module_evaluate_split(ctx, service, from, &before);
+    hm_module_evaluate_split(ctx, service, to, &after);
     hm_availability_losses(&before, &after, &losses);
     for (size_t i = 0; i < losses.count && json_array_size(list) < LOSSES_MAX; i++) {
         struct hm_loss *loss = &losses.items[i];
+        if (kinds == WORKING_SITES && loss->was_last_resort) {
+            continue;
+        }
         const struct hm_site_instances *site = hm_service_availability_find(&before, loss->vhost);
         if (site && site->role == HM_SITE_ROLE_ROUTE) {
-            show_route_losses(ctx, &change->service, loss, list);
+            show_route_losses(ctx, service, loss, list);
         } else {
-            hm_show_losses(&change->service, &(struct hm_losses){loss, 1}, list);
+            hm_show_losses(service, &(struct hm_losses){loss, 1}, list);
         }
     }
-    json_object_set_new(out, "losses", list);
+    return list;
+}
+
+/* Returns HM_OK if every working site and route keeps an instance. Otherwise appends the reason to
+ * `why`. A rollback that drops a name of the new version looks exactly like a switch to a version
+ * that lacks a name, so only the operator can tell them apart. */
+static enum hm_status check_sites(const struct hm_module_ctx *ctx,
+                                  const struct split_change *change, struct hm_buf *why)
+{
+    json_auto_t *losses =
+        list_losses(ctx, &change->service, &change->previous, &change->split, WORKING_SITES);
+    const json_t *first = json_array_get(losses, 0);
+    if (!first) {
+        return HM_OK;
+    }
+    hm_buf_printf(why, "cannot change the split of %s: %s%s%s would become unavailable",
+                  change->service.text, hm_json_text_at(first, "site"),
+                  hm_json_text_at(first, "path"),
+                  json_array_size(losses) > 1 ? " and other sites or routes" : "");
+    hm_buf_append_text(why, ". Also list the tag that serves the name, as TAG=0. To give up the "
+                            "name, as in a rollback, add --force");
+    return HM_CONFLICT;
+}
+
+/* Adds the exclusions of the new split to `out`, and what the change makes unavailable. */
+static void describe_effect(const struct hm_module_ctx *ctx, const struct split_change *change,
+                            json_t *out)
+{
+    HM_LOCAL(hm_service_availability, after);
+    const struct hm_name *service = &change->service;
+    hm_module_evaluate_split(ctx, service, &change->split, &after);
+    describe_exclusions(&after, out);
+    json_object_set_new(out, "losses",
+                        list_losses(ctx, service, &change->previous, &change->split, ALL_LOSSES));
+    json_auto_t *undo_losses =
+        list_losses(ctx, service, &change->split, &change->previous, WORKING_SITES);
+    json_object_set_new(out, "undo_needs_force", json_boolean(json_array_size(undo_losses) > 0));
 }
 
 /* ---- listing ---- */
@@ -184,6 +224,22 @@ void hm_split_requests_get(struct hm_module_ctx *ctx, const struct hm_role_reque
 
 /* ---- changes ---- */
 
+/* After a restore, the previous split is the split that nginx keeps. */
+static void read_previous(const struct hm_module_ctx *ctx, struct hm_confirmed_change *change)
+{
+    HM_LOCAL(hm_kept_report, kept);
+    const struct hm_records *records = hm_module_records(ctx);
+    const struct hm_bytes service = hm_name_bytes(&change->service);
+    hm_kept_reports_merge(&kept, records, nullptr);
+    const struct hm_record *record = hm_records_of(&kept.rules.records, HM_SCOPE_SPLITS, service);
+    if (!record) {
+        record = hm_records_of(records, HM_SCOPE_SPLITS, service);
+    }
+    if (record) {
+        hm_buf_set(&change->previous, record->value);
+    }
+}
+
 /* Parses and validates a request. Returns an error status after appending the reason to `why`. */
 static enum hm_status read_change(struct hm_module_ctx *ctx, struct hm_bytes body,
                                   struct hm_confirmed_change *pending, struct hm_buf *why)
@@ -203,23 +259,10 @@ static enum hm_status read_change(struct hm_module_ctx *ctx, struct hm_bytes bod
         return HM_CONFLICT;
     }
     hm_split_write(&change.split, &pending->value);
-    return change.split.count ? check_instances(ctx, &change, why) : HM_OK;
-}
-
-/* After a restore, the previous split is the split that nginx keeps. */
-static void read_previous(const struct hm_module_ctx *ctx, struct hm_confirmed_change *change)
-{
-    HM_LOCAL(hm_kept_report, kept);
-    const struct hm_records *records = hm_module_records(ctx);
-    const struct hm_bytes service = hm_name_bytes(&change->service);
-    hm_kept_reports_merge(&kept, records, nullptr);
-    const struct hm_record *record = hm_records_of(&kept.rules.records, HM_SCOPE_SPLITS, service);
-    if (!record) {
-        record = hm_records_of(records, HM_SCOPE_SPLITS, service);
-    }
-    if (record) {
-        hm_buf_set(&change->previous, record->value);
-    }
+    read_previous(ctx, pending);
+    (void)hm_split_read(hm_buf_view(&pending->previous), &change.previous, nullptr);
+    enum hm_status status = change.split.count ? check_instances(ctx, &change, why) : HM_OK;
+    return status == HM_OK && !is_forced ? check_sites(ctx, &change, why) : status;
 }
 
 static void explain_failure(const struct hm_confirmed_change *change, enum hm_status status,
@@ -271,7 +314,6 @@ void hm_split_requests_set(struct hm_module_ctx *ctx, const struct hm_role_reque
                         &(struct hm_reply){.status = status, .reason = hm_buf_view(&why)});
         return;
     }
-    read_previous(ctx, &change);
     const struct hm_module_change decision = {
         hm_name_of(HM_SCOPE_RESTORE),
         hm_restore_decision_key(HM_SCOPE_SPLITS, hm_name_bytes(&change.service), &arena), true};

@@ -120,7 +120,7 @@ class Operator(stateful.RuleBasedStateMachine):
         self.lines.append(line)
         self.situations |= situations_of(before, self.state, step)
         self.request_broken_pages()
-        if step.is_refused and step.verb in ("announce", "drain", "withdraw") and self.choose((True, False)):
+        if step.is_refused and step.verb in ("announce", "drain", "withdraw", "split") and self.choose((True, False)):
             self.add(f"{line} --force")
 
     def request_broken_pages(self):

@@ -266,7 +266,11 @@ def apply_control_step(state, step):
         require(committed.splits.pop(step.words[0], None), "the service has no split")
     elif step.verb == "split":
         if is_split_accepted(state, step.words[0], step.shares(), step.options.force):
-            committed.splits[step.words[0]] = step.shares()
+            after = copy.deepcopy(state)
+            after.committed.splits[step.words[0]] = step.shares()
+            step.is_refused = not step.options.force and is_refused_for_split(state, after, step.words[0])
+            if not step.is_refused:
+                committed.splits[step.words[0]] = step.shares()
     elif step.verb == "announce":
         apply_announcement(state, step)
     elif step.verb == "forget":

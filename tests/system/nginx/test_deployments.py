@@ -212,7 +212,8 @@ def check_repeated_split(sites):
 def check_excluded_vhost(sites):
     sites.run("hivemind split web v1=100")
     sites.run("hivemind announce web 8082 --vhost staging.corp.internal --check /health --tag v2 --wait-healthy")
-    assert f"no healthy instance with a listed tag serves {SHOP}," in sites.run("hivemind split web v2=100")
+    assert sites.request_api("PUT", "/splits/web", WEB_TOKEN, {"shares": {"v2": 100}})[0] == 409
+    assert f"no healthy instance with a listed tag serves {SHOP}," in sites.run("hivemind split web v2=100 --force")
     assert f"a split excludes all healthy instances of {SHOP}" in run_doctor(sites)
     assert "warning" not in sites.run("hivemind split web v1=0 v2=100")
     assert sites.proxies[0].get(SHOP).startswith("200 v1")

@@ -114,7 +114,7 @@ def test_commands_name_their_losses_under_a_split(shop):
     assert shop.change("split web v1=100") == {}
     assert shop.change(f"announce web {new} --vhost {BETA} --tag v2") == {}
     shop.expect_problems(("site_unavailable", "warning", BETA, "site_unlisted"))
-    assert shop.change("split web v2=100") == {SHOP: "site_unlisted"}
+    assert shop.change("split web v2=100 --force") == {SHOP: "site_unlisted"}
     assert shop.change(f"drain web {new} --force") == {"": "split_excludes", BETA: "drained"}
     assert BETA in shop.warnings and SHOP not in shop.warnings
     shop.expect_problems(("service_down", "critical", "web", "split_excludes"))
@@ -124,6 +124,18 @@ def test_commands_name_their_losses_under_a_split(shop):
     assert shop.change("split web --clear") == {}
     shop.expect_alerts()
     assert shop.change(f"withdraw web {old}") == {"": "drained", SHOP: "no_instance"}
+
+
+def test_a_split_takes_no_site_down_and_its_undo_command_works(shop):
+    old, new = shop.ports
+    shop.change(f"announce web {old} --vhost {SHOP} --tag v1")
+    shop.change("split web v1=100")
+    shop.change(f"announce web {new} --vhost {BETA} --tag v2")
+    assert re.search(f"{SHOP} would become unavailable.*TAG=0.*--force", shop.refuse("split web v2=100"))
+    assert shop.node.json("split")[0]["shares"] == {"v1": 100}
+
+    undo = shop.node.json("split", "web", "v1=0", "v2=100")["undo"]
+    assert shop.change(undo.removeprefix("hivemind ")) == {BETA: "site_unlisted"}
 
 
 def test_a_preview_hides_no_outage_of_a_declared_site_or_route(shop):
@@ -141,9 +153,10 @@ def test_a_preview_hides_no_outage_of_a_declared_site_or_route(shop):
 
     shop.change("split web --clear")
     shop.expect_alerts()
-    assert shop.change("split web v1=100") == outages
+    assert f"{SHOP} and other sites or routes would become unavailable" in shop.refuse("split web v1=100")
+    assert shop.change("split web v1=100 --force") == outages
     shop.change("split web --clear")
-    assert f"{BETA}/shop" in shop.node.cli("split", "web", "v1=100").stdout
+    assert f"{BETA}/shop" in shop.node.cli("split", "web", "v1=100", "--force").stdout
 
     shop.change("split web --clear")
     shop.change(f"withdraw web {new}")

@@ -71,7 +71,7 @@ static void add_split(struct choice *choice, const char *service, const json_t *
     HM_LOCAL(hm_buf, command);
     struct hm_split split;
     (void)hm_split_read(hm_bytes_of_text(hm_json_text_at(entry, choice->key)), &split, nullptr);
-    hm_split_write_command(service, &split, &command);
+    hm_split_write_command(service, &split, false, &command);
     add_command(&choice->splits, hm_buf_text(&command));
 }
 
