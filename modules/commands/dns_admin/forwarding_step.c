@@ -23,6 +23,24 @@
 
 /* ---- servers that can be configured ---- */
 
+/* The files that one resolver gets. A zeroed struct is valid. */
+struct resolver_files {
+    struct hm_setup_file forwarding;
+    struct hm_setup_file anchors; /* without a path if the resolver needs no anchors */
+};
+
+static void resolver_files_fini(struct resolver_files *files)
+{
+    hm_setup_file_fini(&files->forwarding);
+    hm_setup_file_fini(&files->anchors);
+}
+
+static bool has_written_files(const struct resolver_files *files)
+{
+    return hm_setup_file_was_written(&files->forwarding) ||
+           (files->anchors.path && hm_setup_file_was_written(&files->anchors));
+}
+
 /* Resets systemd's start rate limit first. Otherwise the restarts of repeated setups can reach the
  * limit, and leave the machine without a resolver. */
 static enum hm_status restart_resolver(const struct hm_resolver_setup *way, struct hm_buf *error)
@@ -32,10 +50,10 @@ static enum hm_status restart_resolver(const struct hm_resolver_setup *way, stru
     return hm_unit_run_verb("restart", NULL, way->unit, error);
 }
 
-/* Writes the resolver's file, and restarts the resolver if the file has changed. Returns false,
+/* Writes the resolver's files, and restarts the resolver if a file has changed. Returns false,
  * with a message in `why`, on failure; the caller may then call restore_resolver. */
 static bool apply_forwarding(struct hm_setup_steps *steps, enum hm_resolver_kind kind,
-                             const struct hm_dns_servers *servers, struct hm_setup_file *file,
+                             const struct hm_dns_servers *servers, struct resolver_files *files,
                              struct hm_buf *why)
 {
     const struct hm_setup_plan *plan = steps->plan;
@@ -43,13 +61,20 @@ static bool apply_forwarding(struct hm_setup_steps *steps, enum hm_resolver_kind
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, error);
     hm_resolver_write(kind, plan->zones, plan->zone_count, servers->addrs, servers->count, &text);
-    if (hm_setup_write_file(steps, way->file, &text, file) != EXIT_OK) {
+    if (hm_setup_write_file(steps, way->file, &text, &files->forwarding) != EXIT_OK) {
         hm_buf_printf(why, "cannot write %s", way->file);
         return false;
     }
-    if (hm_setup_file_was_written(file) && !plan->systemd) {
+    hm_buf_clear(&text);
+    hm_resolver_write_anchors(kind, plan->zones, plan->zone_count, &text);
+    if (text.size &&
+        hm_setup_write_file(steps, HM_RESOLVER_ANCHORS_FILE, &text, &files->anchors) != EXIT_OK) {
+        hm_buf_append_text(why, "cannot write " HM_RESOLVER_ANCHORS_FILE);
+        return false;
+    }
+    if (has_written_files(files) && !plan->systemd) {
         printf("  restart %s to load that file\n", way->name);
-    } else if (hm_setup_file_was_written(file) && restart_resolver(way, &error) != HM_OK) {
+    } else if (has_written_files(files) && restart_resolver(way, &error) != HM_OK) {
         hm_buf_printf(why, "%s failed to start with %s: %s", way->name, way->file,
                       hm_buf_text(&error));
         return false;
@@ -59,13 +84,14 @@ static bool apply_forwarding(struct hm_setup_steps *steps, enum hm_resolver_kind
 
 /* Undoes apply_forwarding, and appends to `why` that it did so. */
 static void restore_resolver(const struct hm_setup_plan *plan, const struct hm_resolver_setup *way,
-                             const struct hm_setup_file *file, struct hm_buf *why)
+                             const struct resolver_files *files, struct hm_buf *why)
 {
     struct hm_buf error = {0};
-    if (!hm_setup_file_was_written(file)) {
+    if (!has_written_files(files)) {
         return;
     }
-    hm_setup_revert(file);
+    hm_setup_revert(&files->forwarding);
+    hm_setup_revert(&files->anchors);
     if (plan->systemd) {
         (void)hm_succeeded_or_report(restart_resolver(way, &error), &error);
     }
@@ -79,10 +105,10 @@ static int configure_port_owner(struct hm_setup_steps *steps, enum hm_resolver_k
 {
     const struct hm_setup_plan *plan = steps->plan;
     const struct hm_resolver_setup *way = hm_resolver_setup(kind);
-    HM_LOCAL(hm_setup_file, file);
+    HM_LOCAL(resolver_files, files);
     HM_LOCAL(hm_buf, why);
-    if (!apply_forwarding(steps, kind, servers, &file, &why)) {
-        restore_resolver(plan, way, &file, &why);
+    if (!apply_forwarding(steps, kind, servers, &files, &why)) {
+        restore_resolver(plan, way, &files, &why);
         hm_print_error("%s", hm_buf_text(&why));
         return EXIT_FAILED;
     }
@@ -143,15 +169,15 @@ static bool verify_resolver(const struct hm_setup_plan *plan, bool needs_outside
 static void configure_resolver(struct hm_setup_steps *steps, const struct hm_dns_servers *servers)
 {
     const struct hm_setup_plan *plan = steps->plan;
-    HM_LOCAL(hm_setup_file, file);
+    HM_LOCAL(resolver_files, files);
     HM_LOCAL(hm_buf, why);
     bool had_outside_names =
         plan->systemd && resolves_outside_names(&plan->resolver.server, OUTSIDE_MS);
-    if (apply_forwarding(steps, plan->resolver.kind, servers, &file, &why) &&
+    if (apply_forwarding(steps, plan->resolver.kind, servers, &files, &why) &&
         (!plan->systemd || verify_resolver(plan, had_outside_names, &why))) {
         return;
     }
-    restore_resolver(plan, hm_resolver_setup(plan->resolver.kind), &file, &why);
+    restore_resolver(plan, hm_resolver_setup(plan->resolver.kind), &files, &why);
     hm_print_error(
         "warning: %s. To configure the resolver manually, see `hivemind help forwarding`",
         hm_buf_text(&why));

@@ -92,18 +92,28 @@ static void put_format(struct hm_buf *out, struct hm_bytes text)
     }
 }
 
+static void fix_file(struct hm_doctor *doctor, const char *path, const struct hm_buf *content)
+{
+    HM_LOCAL(hm_buf, format);
+    char directory[128];
+    put_format(&format, hm_buf_view(content));
+    snprintf(directory, sizeof directory, "%s", path);
+    hm_doctor_fix(doctor, "mkdir -p %s && printf '%s' > %s", dirname(directory),
+                  hm_buf_text(&format), path);
+}
+
 static void fix_resolver(struct hm_doctor *doctor, enum hm_resolver_kind kind,
                          const char *const *zones, size_t count, const struct hm_addr *server)
 {
     const struct hm_resolver_setup *way = hm_resolver_setup(kind);
     HM_LOCAL(hm_buf, content);
-    HM_LOCAL(hm_buf, format);
-    char directory[128];
+    HM_LOCAL(hm_buf, anchors);
     hm_resolver_write(kind, zones, count, server, 1, &content);
-    put_format(&format, hm_buf_view(&content));
-    snprintf(directory, sizeof directory, "%s", way->file);
-    hm_doctor_fix(doctor, "mkdir -p %s && printf '%s' > %s", dirname(directory),
-                  hm_buf_text(&format), way->file);
+    fix_file(doctor, way->file, &content);
+    hm_resolver_write_anchors(kind, zones, count, &anchors);
+    if (anchors.size) {
+        fix_file(doctor, HM_RESOLVER_ANCHORS_FILE, &anchors);
+    }
     hm_doctor_fix(doctor, doctor->systemd ? "systemctl restart %s" : "service %s restart",
                   way->unit);
 }

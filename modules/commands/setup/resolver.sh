@@ -6,9 +6,10 @@
 # Resolvers ignore such files. `resolver back` enables the file when a node starts again.
 # reset-failed clears systemd's start rate limit, which would otherwise leave the resolver stopped after several restarts.
 set -u
-for place in systemd-resolved:/etc/systemd/resolved.conf.d dnsmasq:/etc/dnsmasq.d \
-    NetworkManager:/etc/NetworkManager/dnsmasq.d unbound:/etc/unbound/unbound.conf.d; do
-    unit=${place%%:*} from=${place#*:}/hivemind.conf
+for place in systemd-resolved:/etc/dnssec-trust-anchors.d/hivemind.negative systemd-resolved:/etc/systemd/resolved.conf.d/hivemind.conf \
+    dnsmasq:/etc/dnsmasq.d/hivemind.conf NetworkManager:/etc/NetworkManager/dnsmasq.d/hivemind.conf \
+    unbound:/etc/unbound/unbound.conf.d/hivemind.conf; do
+    unit=${place%%:*} from=${place#*:}
     to=$from~
     if [ "$1" = back ]; then to=$from from=$from~; fi
     grep -qs "^# Forwards the cluster zones to the Hivemind DNS server" "$from" || continue

@@ -184,6 +184,10 @@ static void print_files(const struct hm_setup_plan *plan)
         if (way->file && (i == 0 || kinds[i] != kinds[0])) {
             hm_resolver_write(kinds[i], plan->zones, plan->zone_count, &plan->dns, 1, &text);
             print_file(way->file, &text);
+            hm_resolver_write_anchors(kinds[i], plan->zones, plan->zone_count, &text);
+            if (text.size) {
+                print_file(HM_RESOLVER_ANCHORS_FILE, &text);
+            }
         }
     }
 }

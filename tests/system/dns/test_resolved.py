@@ -15,8 +15,9 @@ import sys
 import pytest
 
 import cluster as system
+import namespaces
 from dns_forwarders import ADDRESS, ZONE, Forwarder, check, stanza, start_node
-from dnsquery import A, NOERROR, SERVFAIL, lookup
+from dnsquery import A, NOERROR, NXDOMAIN, SERVFAIL, lookup
 from requirements import PATH
 
 pytestmark = pytest.mark.namespaces("net")
@@ -80,6 +81,24 @@ def network():
         assert done.returncode == 0, (command, done.stderr)
 
 
+@contextlib.contextmanager
+def run_daemon(root):
+    forwarder = Forwarder([shutil.which("chroot", path=PATH), root, f"/{DAEMON}"], "", STUB[1], root, STUB[0])
+    try:
+        system.until("systemd-resolved answers", forwarder.answers)
+        yield forwarder
+    except BaseException:
+        print(f"---- systemd-resolved\n{forwarder.log.read_text()[-4000:]}", file=sys.stderr)
+        raise
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            forwarder.stop()
+
+
+def await_code(name, code):
+    system.until(f"{name} gets the response code {code}", lambda: (lookup(STUB, name, A) or (None,))[0] == code)
+
+
 @pytest.mark.usefixtures("network")
 @pytest.mark.parametrize("dnssec", ["no", "yes"])
 def test_systemd_resolved_resolves_cluster_names_and_keeps_its_validation(dnssec):
@@ -89,19 +108,46 @@ def test_systemd_resolved_resolves_cluster_names_and_keeps_its_validation(dnssec
         make_root(source, root, dnssec)
         port, web, late = system.free_ports(3)
         node = start_node(cluster, port, ADDRESS, ZONE, web, "example.org")
-        directory = cluster.dir / "resolved"
-        directory.mkdir()
-        forwarder = Forwarder([shutil.which("chroot", path=PATH), root, f"/{DAEMON}"], "", STUB[1],
-                              directory, STUB[0])
-        try:
+        with run_daemon(root) as forwarder:
             check(forwarder, ZONE, node, (web, late))
             # No chain of trust shows that this public zone may be unsigned.
-            expected = SERVFAIL if dnssec == "yes" else NOERROR
-            system.until("the answer for a public name", lambda: (lookup(STUB, "web.example.org", A) or (None,))[0] == expected)
-        except BaseException:
-            print(f"---- systemd-resolved\n{forwarder.log.read_text()[-4000:]}", file=sys.stderr)
-            raise
-        finally:
-            with contextlib.suppress(ProcessLookupError):
-                forwarder.stop()
+            await_code("web.example.org", SERVFAIL if dnssec == "yes" else NOERROR)
         assert node.stop() == 0
+
+
+def read_anchors(forwarder):
+    """Returns the negative trust anchors that the daemon has logged at its start."""
+    return set(re.search("Negative trust anchors: (.*)", forwarder.log.read_text())[1].split())
+
+
+def install_generated_files(cluster, root, zone):
+    """Replaces the guide's file with the resolver's files of `hivemind init`, which must find the running daemon."""
+    with contextlib.ExitStack() as stack:
+        namespaces.override_file(stack, cluster.dir, "/etc/resolv.conf", f"nameserver {STUB[0]}\n")
+        result = system.hivemind("init", "--dry-run", "--roles", "control,dns,host", "--address", ADDRESS, "--zone", zone)
+    assert result.returncode == 0, result
+    (root / "etc/systemd/resolved.conf.d/corp.conf").unlink()
+    for path, text in re.findall(r"^==> /(etc/(?:systemd/resolved|dnssec).*?) <==\n(.*?)\n\n", result.stdout, re.M | re.S):
+        (root / path).parent.mkdir(exist_ok=True)
+        (root / path).write_text(f"{text}\n")
+
+
+@pytest.mark.needs("mounts")
+@pytest.mark.usefixtures("network")
+@pytest.mark.parametrize("zone, is_private", [("in.example.com", False), (ZONE, True)])
+def test_the_setup_exempts_only_the_cluster_zone_from_validation(zone, is_private):
+    source = find_daemon()
+    with system.Cluster() as cluster:
+        root = cluster.dir / "root"
+        make_root(source, root, "yes")
+        with run_daemon(root) as forwarder:
+            built_in = read_anchors(forwarder)
+            install_generated_files(cluster, root, zone)
+        port, web = system.free_ports(2)
+        start_node(cluster, port, ADDRESS, zone, web, "example.org")
+        with run_daemon(root) as forwarder:
+            await_code(f"web.{zone}", NOERROR)
+            await_code(f"nothing.{zone}", NXDOMAIN)
+            await_code("web.example.org", SERVFAIL)
+            assert read_anchors(forwarder) >= built_in
+        assert (root / "etc/dnssec-trust-anchors.d").exists() != is_private

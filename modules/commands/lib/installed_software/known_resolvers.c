@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define FILE_COMMENT "# Forwards the cluster zones to the Hivemind DNS server.\n"
 
@@ -111,8 +112,7 @@ size_t hm_resolver_servers_max(enum hm_resolver_kind kind)
     return kind == HM_RESOLVER_RESOLVED ? 2 : HM_RESOLVER_SERVERS_MAX;
 }
 
-/* Does not set DNSSEC=, which applies to all names. systemd-resolved exempts the common private
- * domains from validation. */
+/* Does not set DNSSEC=, which applies to all names; see hm_resolver_write_anchors. */
 static void write_resolved(const char *const *zones, size_t count, const struct hm_addr *servers,
                            size_t server_count, struct hm_buf *out)
 {
@@ -182,6 +182,51 @@ void hm_resolver_write(enum hm_resolver_kind kind, const char *const *zones, siz
     } else {
         write_dnsmasq(zones, zone_count, servers, server_count, out);
     }
+}
+
+/* ---- negative trust anchors ---- */
+
+/* The forward zones that every supported systemd-resolved exempts, unless a file has anchors. */
+static const char *const exempt_domains[] = {"corp", "home",  "home.arpa", "internal", "intranet",
+                                             "lan",  "local", "private",   "test"};
+
+static bool is_exempt_by_default(const char *zone)
+{
+    return HM_FIND(exempt_domains, HM_COUNT(exempt_domains), domain,
+                   hm_text_is_within(hm_bytes_of_text(zone), hm_bytes_of_text(*domain)));
+}
+
+/* Any anchor in a file disables all built-in anchors, so the file must repeat them. */
+static void write_default_anchors(struct hm_buf *out)
+{
+    hm_buf_append_text(out,
+                       "# The built-in anchors of systemd-resolved, which this file replaces.\n");
+    HM_EACH(exempt_domains, HM_COUNT(exempt_domains), domain) {
+        hm_buf_printf(out, "%s\n", *domain);
+    }
+    hm_buf_append_text(out, "ipv4only.arpa\nresolver.arpa\nd.f.ip6.arpa\n10.in-addr.arpa\n"
+                            "168.192.in-addr.arpa\n170.0.0.192.in-addr.arpa\n"
+                            "171.0.0.192.in-addr.arpa\n");
+    for (unsigned octet = 16; octet <= 31; octet++) {
+        hm_buf_printf(out, "%u.172.in-addr.arpa\n", octet);
+    }
+}
+
+void hm_resolver_write_anchors(enum hm_resolver_kind kind, const char *const *zones,
+                               size_t zone_count, struct hm_buf *out)
+{
+    bool is_needed = HM_FIND(zones, zone_count, zone, !is_exempt_by_default(*zone));
+    if (kind != HM_RESOLVER_RESOLVED ||
+        (!is_needed && access(HM_RESOLVER_ANCHORS_FILE, F_OK) != 0)) {
+        return;
+    }
+    hm_buf_append_text(out, FILE_COMMENT "# These domains are exempt from DNSSEC validation.\n");
+    HM_EACH(zones, zone_count, zone) {
+        if (!is_exempt_by_default(*zone)) {
+            hm_buf_printf(out, "%s\n", *zone);
+        }
+    }
+    write_default_anchors(out);
 }
 
 /* ---- reading the configuration ---- */

@@ -5,6 +5,8 @@
 
 #define HM_RESOLV_CONF          "/etc/resolv.conf"
 #define HM_RESOLVER_SERVERS_MAX 3u /* DNS servers in a generated file */
+/* The negative trust anchors of systemd-resolved; also in modules/commands/setup/resolver.sh. */
+#define HM_RESOLVER_ANCHORS_FILE "/etc/dnssec-trust-anchors.d/hivemind.negative"
 
 enum hm_resolver_kind {
     HM_RESOLVER_NONE,            /* /etc/resolv.conf has no server, or a local one that does not
@@ -46,6 +48,10 @@ size_t hm_resolver_servers_max(enum hm_resolver_kind kind);
 /* Appends the content of the resolver's file that forwards `zones` to at least one server. */
 void hm_resolver_write(enum hm_resolver_kind kind, const char *const *zones, size_t zone_count,
                        const struct hm_addr *servers, size_t server_count, struct hm_buf *out);
+/* Appends the content of HM_RESOLVER_ANCHORS_FILE, which exempts `zones` from DNSSEC validation.
+ * Appends nothing if the resolver needs no such file, unless the machine has a file to update. */
+void hm_resolver_write_anchors(enum hm_resolver_kind kind, const char *const *zones,
+                               size_t zone_count, struct hm_buf *out);
 
 /* The first zone in a resolver's file, and the first distinct servers. */
 struct hm_resolver_forwarding {
