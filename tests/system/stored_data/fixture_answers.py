@@ -1,24 +1,31 @@
 """Reads the stored contents of a running cluster, and compares them with recorded answers. A query is a line of words, whose
-first word selects a function in `READERS`. The fixtures contain the queries, so the meaning of a query never changes."""
+first word selects a function in `READERS`. The fixtures contain the queries, so the meaning of a query never changes.
+
+A query that begins with `then` is a *probe*: it changes the cluster, to show stored data that no listing shows. The probes run
+once and in order, after all other queries."""
 
 import contextlib
 import hashlib
 import http.client
 import json
 import shlex
+import shutil
 import socket
 import ssl
+import subprocess
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import dnsquery
 import dnsupdate
-from cluster import DEADLINE_S
-from fixture_cluster import (ADDRESSES, API_PORT, API_TOKEN, CONTROL, DNS_PORT, HTTP_PORT, HTTPS_PORT, NGINX, REVOKED_HOST, STATUS_PORT,
-                             Backend, FixtureCluster)
+from cluster import DEADLINE_S, ENVIRONMENT, until
+from fixture_cluster import (ADDRESSES, API_PORT, API_TOKEN, BLOCKS, CONTROL, DNS_PORT, HTTP_PORT, HTTPS_PORT, NGINX, REVOKED_HOST,
+                             SECRETS_BACKUP, SETTLE_S, STATUS_PORT, Backend, FixtureCluster)
 
 DNS_TYPES = {"A": dnsquery.A, "TXT": dnsquery.TXT, "SRV": dnsquery.SRV, "PTR": 12, "DNSKEY": 48}
 AXFR = 252
+PROBE_PREFIX = "then "
+NO_CHECK_TIME = 0x200000  # OpenSSL's flag; only the nodes have the clock of the fixture
 SENT_BYTES_MAX = 4096  # nginx must refuse a larger body by its Content-Length
 SITE_HEADERS = ("Location", "X-Frame-Options", "X-Powered-By")
 
@@ -68,6 +75,88 @@ def read_events(cluster: FixtureCluster, last_index: str) -> list[str]:
     """A journal has requests, from which the rules derive the events again. A changed rule changes the events."""
     events = map(json.loads, cluster.run_command(CONTROL, "events", "--format", "json").splitlines())
     return [f"{event['index']} {event['time']} {event['kind']}" for event in events if event["index"] <= int(last_index)]
+
+
+def read_instance_changes(cluster: FixtureCluster, last_index: str, *services: str) -> list[str]:
+    """Only the events show an expiry, and the cause of a failing check."""
+    events = map(json.loads, cluster.run_command(CONTROL, "events", "--format", "json").splitlines())
+    return [f"{change['service']} {change['to']} {change.get('reason', '')}".strip()
+            for event in events if event["index"] <= int(last_index)
+            for change in event.get("details", {}).get("changes", []) if change.get("service") in services]
+
+
+def read_page_text(_cluster: FixtureCluster, name: str, text: str) -> bool:
+    return text in send_request(HTTP_PORT, "GET", "/", {"Host": f"{name}.home.arpa"}, client="127.0.0.3")[1]
+
+
+def read_block(_cluster: FixtureCluster, client: str, port: str) -> str:
+    """A block closes the connection of a peer that it does not admit."""
+    try:
+        response, body = send_request(int(port), "GET", "/", {}, client=client)
+    except ConnectionResetError:
+        return "closed"
+    return f"{response.status}, {body}"
+
+
+def read_refusals(cluster: FixtureCluster, node: str, *vhosts: str) -> list[str]:
+    """Returns those of the virtual hosts that the node's status names."""
+    status = cluster.try_command(node, "status").stdout
+    return [vhost for vhost in vhosts if vhost in status]
+
+
+def read_secrets_backup(cluster: FixtureCluster) -> list[int]:
+    """`https backup` decrypts the stored file, and adds the secrets that the file lacks. Returns the size of the file after a run
+    without the secrets of nginx, and after a run with them. The command has fixed paths, so it gets its own /etc and /var/lib."""
+    root = cluster.directory / "machine"
+    secrets = root / "lib/nginx/hivemind/node"
+    for directory in root / "etc/hivemind", secrets:
+        directory.mkdir(parents=True, exist_ok=True)
+    shutil.copy("/etc/ld.so.cache", root / "etc")
+    shutil.copy(cluster.directory / "keys/cluster.key", root / "etc/hivemind")
+    script = 'mount --bind "$0/lib" /var/lib && mount --bind "$0/etc" /etc && exec "$@"'
+
+    def back_up() -> int:
+        result = subprocess.run(["unshare", "--mount", "sh", "-c", script, root, cluster.program, "https", "backup",
+                                 cluster.directory / SECRETS_BACKUP], env=ENVIRONMENT, capture_output=True, text=True, check=False)
+        assert result.returncode == 0, result.stderr
+        return sum(file.stat().st_size for file in (cluster.directory / SECRETS_BACKUP).iterdir())
+
+    sizes = [back_up()] if any((cluster.directory / SECRETS_BACKUP).iterdir()) else []
+    shutil.copy(next((cluster.directory / NGINX).rglob("nginx-keys")), secrets)
+    sizes.append(back_up())
+    shutil.rmtree(root)
+    return sizes
+
+
+def probe_private_ca(cluster: FixtureCluster, name: str) -> str:
+    """Declares a new site, whose certificate the stored CA must sign."""
+    cluster.run_command(CONTROL, "site", "apply", cluster.write_file("sites.yaml", f"sites: [{{name: {name}, service: films, allow: any}}]"))
+    context = ssl.create_default_context(cadata=cluster.run_command(CONTROL, "https", "root"))
+    context.verify_flags |= NO_CHECK_TIME
+
+    def is_trusted() -> bool:
+        with contextlib.suppress(ssl.SSLError), socket.create_connection((ADDRESSES[NGINX], HTTPS_PORT), DEADLINE_S) as plain, \
+                context.wrap_socket(plain, server_hostname=name):
+            return True
+        return False
+
+    until(f"the root of the private CA verifies {name}", is_trusted, SETTLE_S)
+    return "trusted"
+
+
+def probe_drains(cluster: FixtureCluster, node: str) -> list[str]:
+    """Ends the drain of the machine, and returns the instances that stay drained."""
+    cluster.run_command(node, "undrain")
+    return sorted(instance["service"] for instance in read_command(cluster, CONTROL, "services")
+                  if instance["host"] == node and instance["condition"] == "draining")
+
+
+def probe_zone_edit(cluster: FixtureCluster, node: str) -> str:
+    """A start commits an edit only if the node has stored the values that it had applied."""
+    cluster.stop(node)
+    cluster.start_node(node, zones="zones: [{name: home.arpa, ttl: {service: 11s}}, {name: corp.example}]")
+    until("the edit is committed", lambda: read_dns(cluster, CONTROL, "web.home.arpa", "A")[-1].startswith("11 "), SETTLE_S)
+    return "committed"
 
 
 def read_site(_cluster: FixtureCluster, client: str, url: str, *headers: str) -> str:
@@ -131,24 +220,34 @@ def read_revocation(cluster: FixtureCluster) -> Any:
 
 READERS: dict[str, Callable[..., Any]] = {
     "api": lambda _cluster, path: call_api("GET", path),
+    "block": read_block,
+    "block-files": lambda cluster: sorted(file.name for file in (cluster.directory / BLOCKS).iterdir()),
     "certificate": read_certificate,
     "command": read_command,
     "dns": read_dns,
+    "drains": probe_drains,
     "events": read_events,
+    "exit-code": lambda cluster, node, *words: f"exit code {cluster.try_command(node, *words).returncode}",
     "health-checks": lambda _cluster: sorted(Backend.health_checks),
+    "instance-changes": read_instance_changes,
+    "page-text": read_page_text,
+    "private-ca": probe_private_ca,
     "problems": read_problems,
+    "refusals": read_refusals,
     "revoked": read_revocation,
+    "secrets-backup": read_secrets_backup,
     "serial-at-least": lambda _cluster, zone, serial: read_serial(zone) >= int(serial),
     "site": read_site,
     "table": read_table,
     "transfer": lambda cluster, key: send_signed(cluster, key, dnsquery.query("corp.example", AXFR)),
     "update": read_update,
+    "zone-edit": probe_zone_edit,
 }
 
 
 def read_answer(cluster: FixtureCluster, query: str) -> Any:
     """A failure is an answer too, because a node that has just started refuses some queries."""
-    reader, *arguments = shlex.split(query)
+    reader, *arguments = shlex.split(query.removeprefix(PROBE_PREFIX))
     try:
         return READERS[reader](cluster, *arguments)
     except (AssertionError, OSError) as error:

@@ -4,10 +4,16 @@ that read it to `QUERIES`. The fixtures of earlier releases keep their own queri
 import json
 import shlex
 import subprocess
+import unittest.mock
 
 from cluster import until
-from fixture_answers import call_api, read_serial
-from fixture_cluster import CONTROL, HOST, HTTP_PORT, LOST_HOST, NGINX, REVOKED_HOST, SETTLE_S, FixtureCluster
+from fixture_answers import call_api, read_answer, read_secrets_backup, read_serial
+from fixture_cluster import (BLOCKS, CONTROL, DRAINED_HOST, HOST, HTTP_PORT, LOST_HOST, NGINX, REVOKED_HOST, SECRETS_BACKUP, SETTLE_S,
+                             STATIC_FILES, STATIC_ROOT, Backend, FixtureCluster)
+from site_logins import encode_credentials, make_digest, make_password
+
+LEVEL_OF_3_0 = 13
+REDIRECT_DELAY_S = 60  # between a certificate and the first redirect to HTTPS
 
 ZONES = """vhosts_allow: [home.arpa, corp.example, '*.preview.home.arpa'], zones: [
   {name: home.arpa, reverse: [127.0.0.0/24], ttl: {service: 7s, host: 70s, zone: 2h, negative: 9s},
@@ -52,6 +58,24 @@ sites:
       - {prefix: /public, login: none}
 """
 SITE_WITH_EXCLUSIVE = "sites: [{name: exclusive.home.arpa, service: crm, allow: [127.0.0.2], exclusive: [crm]}]"
+SITES_OF_3_0 = f"""\
+sites:
+  - name: team.home.arpa
+    service: team
+    allow: any
+    deny: [203.0.113.0/29, "2001:db8::/32"]
+    routes:
+      - {{prefix: /staff, login: {{users: {{alice: {make_digest(make_password("alice"))}}}}}}}
+  - {{name: payroll.home.arpa, service: payroll, allow: [127.0.0.2]}}
+  - {{name: tickets.home.arpa, service: tickets, allow: any}}
+  - {{name: films.lab.home.arpa, service: films, allow: any}}
+  - {{name: uploaded.home.arpa, service: films, allow: any}}
+  - {{name: app.home.arpa, service: app, allow: any}}
+  - {{name: tool.home.arpa, service: tool, allow: any}}
+  - {{name: front.home.arpa, service: front, allow: any}}
+  - {{name: back.home.arpa, service: back, allow: [127.0.0.2]}}
+  - {{name: vault.home.arpa, service: vault, allow: [127.0.0.2]}}
+"""
 
 SERVICES = f"""
 c1: announce nginx-sites {HTTP_PORT} --check none
@@ -101,6 +125,29 @@ c1: store set blog post:2 heading=Draft --ttl 1h
 c1: store set blog post:3 heading=Deleted
 c1: store delete blog post:3
 """
+# The services front and back share a port. The stored port history makes them one application, and vault another.
+DATA_OF_3_0 = f"""
+web-1: announce team 8101 --check none
+web-1: announce payroll 8102 --vhost payroll-preview.home.arpa --check none
+web-1: announce tickets 8103 --check none
+web-1: announce films 8104 --check none
+web-1: announce brief 8106 --ttl 1s --check none
+c1: pause tickets --for 2h --message 'Back at noon' --except 127.0.0.2
+c1: announce app 8201 --files {STATIC_ROOT}/app --spa
+c1: announce tool 8202 --to 127.0.0.1:8107
+spare-1: announce front 8108
+spare-1: announce back 8108
+spare-1: announce worker 8109 --check none
+spare-1: drain worker --force
+spare-1: drain
+"""
+# The changes after the backup, which nginx keeps after the restore.
+LATER_SITES = """\
+sites:
+  - {name: plain.home.arpa, service: web, allow: [127.0.0.2]}
+  - {name: later.home.arpa, service: team, allow: any}
+"""
+LATER_SPLIT = "c1: split web v1=0 v2=100"
 
 SITE_URLS = ["plain/", "closed/", "b.preview/", "crm/", "crm/api/items", "sales/x", "exclusive/", "blog/", "retired/", "standby/",
              "shop/", "www.shop/x", "shop/api/items", "shop/admin/users", "shop/account", "shop/upload", "shop/old/page", "wiki/",
@@ -125,6 +172,23 @@ QUERIES = [
     "command c1-nginx https export shop.home.arpa",
     "api /v1/kv/?recurse", "api /v1/session/list", "api /v1/health/checks/queue", "problems node_failed service_down site_unavailable"]
 
+# 192.0.2.11 is an address of nginx's machine, and the clients in 203.0.113.0/24 are public.
+OFFLINE_QUERIES_OF_3_0 = [
+    *(f"site {client} {url}" for client in ("127.0.0.2", "127.0.0.3") for url in ("payroll-preview/", "tickets/")),
+    *(f"site 127.0.0.3 {url}" for url in ("team/staff", "films.lab/", "uploaded/", "app/users/1", "tool/items")),
+    *(f"site 127.0.0.3 team/staff 'Authorization: {encode_credentials('alice', password)['Authorization']}'" for password in (None, "wrong")),
+    "site 203.0.113.7 team/", "site 203.0.113.8 team/", "site 203.0.113.8 blog/", "page-text tickets 'Back at noon'",
+    "certificate films.lab.home.arpa", "certificate uploaded.home.arpa",
+    *(f"block {client} {port}" for client in ("192.0.2.11", "203.0.113.8") for port in (8201, 8202))]
+QUERIES_OF_3_0 = [
+    *OFFLINE_QUERIES_OF_3_0, "command c1 pause", "command c1 https root", "refusals spare-1 blog.home.arpa blog.corp.example",
+    "then secrets-backup", "then private-ca new.lab.home.arpa", "then drains spare-1",
+    "then exit-code spare-1 announce back 8108", "then exit-code spare-1 announce vault 8108",
+    "then exit-code c1 withdraw tool --force", "then block-files", "then zone-edit web-1"]
+OFFLINE_QUERIES_OF_KEPT_RULES = [f"site {client} {url}" for client in ("127.0.0.2", "127.0.0.3") for url in ("plain/", "later/")]
+QUERIES_OF_KEPT_RULES = [*OFFLINE_QUERIES_OF_KEPT_RULES, "problems rules_undecided", "command c1 split",
+                         "then exit-code web-1 drain web", "then exit-code c1 site delete later.home.arpa --force"]
+
 
 def run_script(cluster: FixtureCluster, script: str) -> None:
     for line in script.strip().splitlines():
@@ -146,12 +210,12 @@ def store_sites(cluster: FixtureCluster, has_options: bool) -> None:
         cluster.run_command(CONTROL, "site", "apply", cluster.write_file("sites.yaml", SITE_WITH_EXCLUSIVE))
 
 
-def store_certificate(cluster: FixtureCluster) -> None:
+def store_certificate(cluster: FixtureCluster, name: str, *options: str) -> None:
     certificate, key = cluster.directory / "certificate.pem", cluster.directory / "key.pem"
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "90",
-                    "-subj", "/CN=shop.home.arpa", "-addext", "subjectAltName=DNS:shop.home.arpa", "-keyout", key, "-out", certificate],
+                    "-subj", f"/CN={name}", "-addext", f"subjectAltName=DNS:{name}", "-keyout", key, "-out", certificate],
                    capture_output=True, check=True)
-    cluster.run_command(CONTROL, "https", "add", certificate, key)
+    cluster.run_command(CONTROL, "https", "add", certificate, key, *options)
 
 
 def store_consul_data(cluster: FixtureCluster) -> None:
@@ -201,6 +265,45 @@ def store_key_rollover(cluster: FixtureCluster) -> None:
     until("the zone has a new key", lambda: read_stage() == "published", SETTLE_S)
 
 
+def store_failing_check(cluster: FixtureCluster) -> None:
+    """The check passes first. An instance that has never passed would be waiting instead of failing."""
+    with unittest.mock.patch.object(Backend, "failing_path", None):
+        cluster.run_command(HOST, "announce", "sick", "8105", "--check", "/failure", "--wait-healthy=20s")
+
+
+def store_data_of_3_0(cluster: FixtureCluster) -> None:
+    for folder in BLOCKS, SECRETS_BACKUP, f"{STATIC_FILES}/app":
+        (cluster.directory / folder).mkdir(parents=True)
+    (cluster.directory / STATIC_FILES / "app/index.html").write_text("the page of the application")
+    cluster.mount_static_files()
+    cluster.run_command(CONTROL, "site", "apply", cluster.write_file("sites.yaml", SITES_OF_3_0))
+    cluster.run_command(CONTROL, "https", "on", "--zone", "lab.home.arpa", "--private-ca", "--redirect", "--yes")
+    store_certificate(cluster, "uploaded.home.arpa", "--redirect")
+    join_host(cluster, DRAINED_HOST, "--roles", "host")
+    # The command reports the refused virtual hosts with its exit code.
+    cluster.try_command(DRAINED_HOST, *"announce intruder 8110 --vhost blog.home.arpa --vhost blog.corp.example --check none".split())
+    store_failing_check(cluster)
+    run_script(cluster, DATA_OF_3_0)
+
+
+def finish_data_of_3_0(cluster: FixtureCluster) -> None:
+    """A start commits the edits of zones, and the fixture is opened without their settings. A DNS server that has no stored
+    values commits nothing, and stores the values that it finds."""
+    for name in "films.lab", "uploaded":
+        until(f"{name} redirects to HTTPS", lambda: "Location" in read_answer(cluster, f"site 127.0.0.3 {name}/"), REDIRECT_DELAY_S + SETTLE_S)
+    read_secrets_backup(cluster)
+    for node in HOST, CONTROL:
+        cluster.stop(node)
+        (cluster.directory / node / "dns-zones").unlink()
+        cluster.start_node(node)
+        cluster.await_success(node, "status")
+
+
+def store_later_rules(cluster: FixtureCluster) -> None:
+    cluster.run_command(CONTROL, "site", "apply", cluster.write_file("sites.yaml", LATER_SITES), "--force")
+    run_script(cluster, LATER_SPLIT)
+
+
 def store_everything(cluster: FixtureCluster, has_site_options: bool) -> None:
     """Fills a cluster whose node c1 runs. Afterwards, web-1 and nginx run too."""
     join_host(cluster, HOST, "--roles", "dns,host")
@@ -210,18 +313,24 @@ def store_everything(cluster: FixtureCluster, has_site_options: bool) -> None:
     run_script(cluster, SERVICES)
     store_sites(cluster, has_site_options)
     run_script(cluster, OTHER_DATA)
-    store_certificate(cluster)
+    store_certificate(cluster, "shop.home.arpa")
+    if cluster.read_feature_level() >= LEVEL_OF_3_0:
+        store_data_of_3_0(cluster)
     store_consul_data(cluster)
     store_revoked_token(cluster)
     store_departures(cluster)
     store_key_rollover(cluster)
+    if cluster.read_feature_level() >= LEVEL_OF_3_0:
+        finish_data_of_3_0(cluster)
 
 
 def list_queries(cluster: FixtureCluster) -> list[str]:
     """Returns `QUERIES`, and the queries for what only grows: the events, and the serials of the zones."""
     last_event = json.loads(cluster.run_command(CONTROL, "events", "--format", "json").splitlines()[-1])
+    has_data_of_3_0 = cluster.read_feature_level() >= LEVEL_OF_3_0
+    newer_queries = [f"instance-changes {last_event['index']} brief sick", *QUERIES_OF_3_0] if has_data_of_3_0 else []
     return [*QUERIES, f"events {last_event['index']}",
-            *(f"serial-at-least {zone} {read_serial(zone)}" for zone in ("home.arpa", "corp.example"))]
+            *(f"serial-at-least {zone} {read_serial(zone)}" for zone in ("home.arpa", "corp.example")), *newer_queries]
 
 
 def take_snapshots(cluster: FixtureCluster) -> None:

@@ -13,8 +13,8 @@ import time
 from typing import Any
 
 from cluster import ENVIRONMENT
-from fixture_answers import find_differences, read_answer
-from fixture_cluster import CONTROL, HOST, NGINX, REVOKED_HOST, SETTLE_S, FixtureCluster
+from fixture_answers import PROBE_PREFIX, find_differences, read_answer
+from fixture_cluster import CONTROL, DRAINED_HOST, HOST, NGINX, REVOKED_HOST, SETTLE_S, STATIC_FILES, FixtureCluster
 
 FOLDER = pathlib.Path(__file__).resolve().parent
 ARCHIVE, ANSWERS = "data.tar.xz", "answers.json"
@@ -33,6 +33,8 @@ SCENARIOS = {
     "backup": Scenario("journal", "restore"),
     "saved_table": Scenario("journal", "offline"),
     "held_backup": Scenario("held", "restore"),
+    "kept_rules": Scenario("restored", "online"),
+    "saved_kept_rules": Scenario("restored", "offline"),
 }
 
 
@@ -76,6 +78,8 @@ def open_scenario(cluster: FixtureCluster, archive: pathlib.Path, scenario: Scen
     """Starts the nodes with the clock at the time when the state was written, so that nothing has expired. No node gets a token."""
     unpack_state(archive, scenario.state, cluster.directory)
     cluster.set_clock(int((cluster.directory / "time").read_text()))
+    if (cluster.directory / STATIC_FILES).exists():
+        cluster.mount_static_files()
     if scenario.start == "restore":
         restore_control_node(cluster)
     if scenario.start != "offline":
@@ -86,9 +90,11 @@ def open_scenario(cluster: FixtureCluster, archive: pathlib.Path, scenario: Scen
     if scenario.start == "offline":
         return
     cluster.start_node(REVOKED_HOST)
+    if (cluster.directory / DRAINED_HOST).exists():
+        cluster.start_node(DRAINED_HOST)
     # The committed services would hide a loss in a host's own files, until the host commits its next change.
-    for node in CONTROL, HOST:
-        cluster.await_success(node, "announce", "probe", "8001", "--check", "none")
+    for node in (name for name in (CONTROL, HOST, DRAINED_HOST) if name in cluster.processes):
+        cluster.await_success(node, "announce", "probe", "8012", "--check", "none")
         cluster.await_success(node, "withdraw", "probe")
     cluster.await_success(NGINX, "status")
     if scenario.start == "restore":
@@ -96,7 +102,9 @@ def open_scenario(cluster: FixtureCluster, archive: pathlib.Path, scenario: Scen
 
 
 def await_answers(cluster: FixtureCluster, recorded: dict[str, Any], seconds: float = SETTLE_S) -> list[str]:
-    """Waits until one round of all queries gives the recorded answers. Returns the differences that remain after `seconds`."""
+    """Waits until one round of all queries but the probes gives the recorded answers. Returns the differences that remain after
+    `seconds`."""
+    recorded = {query: answer for query, answer in recorded.items() if not query.startswith(PROBE_PREFIX)}
     deadline = time.monotonic() + seconds
     queries = list(recorded)
     while True:
@@ -106,3 +114,9 @@ def await_answers(cluster: FixtureCluster, recorded: dict[str, Any], seconds: fl
             return [difference for query in pending for difference in found[query]]
         queries = pending or list(recorded)
         time.sleep(0.3 if pending else 0)
+
+
+def run_probes(cluster: FixtureCluster, recorded: dict[str, Any]) -> list[str]:
+    """Returns the differences from the recorded answers."""
+    return [difference for query, answer in recorded.items() if query.startswith(PROBE_PREFIX)
+            for difference in find_differences(answer, read_answer(cluster, query), f"`{query}`")]

@@ -5,6 +5,7 @@
 Run the script as root. It also needs the tests' clock library in $HIVEMIND_BUILD, and the commands openssl, tar and xz."""
 
 import argparse
+import contextlib
 import json
 import pathlib
 import re
@@ -13,14 +14,18 @@ import subprocess
 import sys
 import tempfile
 import time
+import uuid
 from typing import Any
 
 import namespaces
-from cluster import hivemind
-from fixture_answers import read_answer
-from fixture_cluster import CONTROL, HOST, NGINX, REVOKED_HOST, SETTLE_S, FixtureCluster, run_backends
-from fixture_contents import OFFLINE_QUERIES, ZONES, list_queries, store_everything, take_snapshots
-from fixture_files import ANSWERS, ARCHIVE, BACKUP_FILE, DATASET_EXPORT, FOLDER, SCENARIOS, await_answers, open_scenario
+from cluster import hivemind, until
+from fixture_answers import PROBE_PREFIX, read_answer
+from fixture_cluster import (BARE_ZONES, BLOCKS, CONTROL, DRAINED_HOST, HOST, NGINX, REVOKED_HOST, SECRETS_BACKUP, SETTLE_S, STATIC_FILES,
+                             FixtureCluster, run_backends)
+from fixture_contents import (LEVEL_OF_3_0, OFFLINE_QUERIES, OFFLINE_QUERIES_OF_3_0, OFFLINE_QUERIES_OF_KEPT_RULES,
+                              QUERIES_OF_KEPT_RULES, ZONES, list_queries, store_everything, store_later_rules, take_snapshots)
+from fixture_files import (ANSWERS, ARCHIVE, BACKUP_FILE, DATASET_EXPORT, FOLDER, SCENARIOS, await_answers, open_scenario,
+                           restore_control_node, run_probes)
 from paths import ROOT
 
 # Release 2.0.0 restores this backup with a hold at level 10. No later release can reach that level.
@@ -60,15 +65,40 @@ def save_state(cluster: FixtureCluster, target: pathlib.Path, has_backup: bool) 
     if has_backup:
         cluster.run_command(CONTROL, "control", "backup", target / BACKUP_FILE)
         (target / DATASET_EXPORT).write_text(cluster.run_command(CONTROL, "store", "export", "blog"))
-    cluster.stop(CONTROL, HOST, NGINX)
-    for name in "keys", CONTROL, HOST, NGINX, REVOKED_HOST:
+    cluster.stop(CONTROL, *(name for name in cluster.processes if name != CONTROL))
+    for name in "keys", CONTROL, HOST, NGINX, REVOKED_HOST, DRAINED_HOST, BLOCKS, STATIC_FILES, SECRETS_BACKUP:
+        if not (cluster.directory / name).exists():
+            continue
         # The lock has a process id and a path of this machine, and the reserve is 16 MiB of empty space.
         shutil.copytree(cluster.directory / name, target / name, ignore=shutil.ignore_patterns("lock", "reserve.new"))
     (target / "time").write_text(f"{int(time.time()) + 1}\n")
 
 
+def restart_nodes(cluster: FixtureCluster, zones: str) -> None:
+    for node in CONTROL, HOST, DRAINED_HOST:
+        if (cluster.directory / node).exists():
+            cluster.start_node(node, zones=zones)
+    cluster.start_nginx()
+    for node in CONTROL, HOST, NGINX:
+        cluster.await_success(node, "status")
+
+
+def write_restored_state(cluster: FixtureCluster, target: pathlib.Path) -> None:
+    """Restores a backup that lacks some of nginx's rules. The state has the markers of the restore, and the rules that nginx keeps."""
+    restart_nodes(cluster, BARE_ZONES)
+    cluster.run_command(CONTROL, "control", "backup", cluster.directory / BACKUP_FILE)
+    store_later_rules(cluster)
+    await_quiet_answers(cluster, OFFLINE_QUERIES_OF_KEPT_RULES, set())
+    cluster.stop(CONTROL)
+    restore_control_node(cluster)
+    cluster.start_node(CONTROL)
+    until("nginx reports its rules", lambda: "rules_undecided" in str(read_answer(cluster, "problems rules_undecided")), SETTLE_S)
+    await_quiet_answers(cluster, QUERIES_OF_KEPT_RULES, set())
+    save_state(cluster, target, has_backup=False)
+
+
 def write_states(build: pathlib.Path, target: pathlib.Path, is_held: bool) -> dict[str, list[str]]:
-    """Writes the state `held`, or the states `journal` and `snapshot`. Returns the queries of each state."""
+    """Writes the state `held`, or the states `journal`, `snapshot` and `restored`. Returns the queries of each state."""
     state = "held" if is_held else "journal"
     with create_cluster(build) as cluster:
         start_control_node(cluster, is_held)
@@ -77,19 +107,20 @@ def write_states(build: pathlib.Path, target: pathlib.Path, is_held: bool) -> di
         queries = list_queries(cluster)
         details = json.loads(cluster.try_command(CONTROL, "status", "--format", "json").stdout)["details"]
         assert details["control.feature"] == "10" if is_held else details["control.snapshot"] == "0", details
+        has_data_of_3_0 = cluster.read_feature_level() >= LEVEL_OF_3_0
         save_state(cluster, target / state, has_backup=True)
         if is_held:
             return {state: queries}
-        for node in CONTROL, HOST:
-            cluster.start_node(node, zones=ZONES)
-        cluster.start_nginx()
-        for node in CONTROL, HOST, NGINX:
-            cluster.await_success(node, "status")
+        restart_nodes(cluster, BARE_ZONES if has_data_of_3_0 else ZONES)
         take_snapshots(cluster)
         await_quiet_answers(cluster, queries, {"revoked"})
         save_state(cluster, target / "snapshot", has_backup=False)
-    # The filler has displaced the retained events.
-    return {state: queries, "snapshot": [query for query in queries if not query.startswith("events ")]}
+        # The filler has displaced the retained events.
+        states = {state: queries, "snapshot": [query for query in queries if not query.startswith(("events ", "instance-changes "))]}
+        if has_data_of_3_0:
+            write_restored_state(cluster, target / "restored")
+            states["restored"] = QUERIES_OF_KEPT_RULES
+    return states
 
 
 def drop_keys(answer: Any, keys: set[str]) -> Any:
@@ -98,12 +129,20 @@ def drop_keys(answer: Any, keys: set[str]) -> Any:
     return [drop_keys(item, keys) for item in answer] if isinstance(answer, list) else answer
 
 
+def check_answers(answers: dict[str, Any]) -> dict[str, Any]:
+    failures = {query: answer for query, answer in answers.items()
+                if answer in (None, False) or (isinstance(answer, dict) and "failure" in answer)}
+    assert not failures, failures
+    return answers
+
+
 def await_quiet_answers(cluster: FixtureCluster, queries: list[str], omitted: set[str], is_restore: bool = False) -> dict[str, Any]:
-    """Returns the answers, once they have not changed for `QUIET_S` seconds."""
+    """Returns the answers, once they have not changed for `QUIET_S` seconds. Runs no probe."""
     def read_stable_part(query: str) -> Any:
         of_restore = VOLATILE_KEYS_OF_RESTORE.get(query, set()) if is_restore else set()
         return drop_keys(read_answer(cluster, query), UNSTABLE_KEYS | VOLATILE_KEYS.get(query, set()) | of_restore)
 
+    queries = [query for query in queries if not query.startswith(PROBE_PREFIX)]
     started = changed = time.monotonic()
     answers: dict[str, Any] = {}
     while time.monotonic() - changed < QUIET_S:
@@ -112,23 +151,22 @@ def await_quiet_answers(cluster: FixtureCluster, queries: list[str], omitted: se
             changed = time.monotonic()
             assert changed - started < SETTLE_S, f"these answers keep changing: {changing}"
         time.sleep(0.9)
-    failures = {query: answer for query, answer in answers.items()
-                if answer in (None, False) or (isinstance(answer, dict) and "failure" in answer)}
-    assert not failures, failures
-    return answers
+    return check_answers(answers)
 
 
 def record_scenario(build: pathlib.Path, archive: pathlib.Path, name: str, queries: list[str]) -> dict[str, Any]:
     """A second run must give the same answers."""
     scenario = SCENARIOS[name]
     print(f"recording the scenario {name}", flush=True)
+    if scenario.start == "offline":
+        queries = [query for query in queries if query in (*OFFLINE_QUERIES, *OFFLINE_QUERIES_OF_3_0, *OFFLINE_QUERIES_OF_KEPT_RULES)]
     with create_cluster(build) as cluster:
         open_scenario(cluster, archive, scenario)
-        answers = await_quiet_answers(cluster, OFFLINE_QUERIES if scenario.start == "offline" else queries, set(),
-                                      scenario.start == "restore")
+        answers = await_quiet_answers(cluster, queries, set(), scenario.start == "restore")
+        answers |= check_answers({query: read_answer(cluster, query) for query in queries if query.startswith(PROBE_PREFIX)})
     with create_cluster(build) as cluster:
         open_scenario(cluster, archive, scenario)
-        differences = await_answers(cluster, answers)
+        differences = await_answers(cluster, answers) or run_probes(cluster, answers)
         assert not differences, differences
     return answers
 
@@ -164,9 +202,12 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="hm-test-") as temporary, run_backends():
         states, archive = pathlib.Path(temporary), pathlib.Path(temporary, ARCHIVE)
         print(f"writing the data of release {release}", flush=True)
-        queries = write_states(build, states, is_held=False)
-        if release == RELEASE_WITH_LEVEL_10:
-            queries |= write_states(build, states, is_held=True)
+        with contextlib.ExitStack() as stack:
+            # The tests open the data after a boot, so the recording must do the same.
+            namespaces.override_file(stack, states, "/proc/sys/kernel/random/boot_id", f"{uuid.uuid4()}\n")
+            queries = write_states(build, states, is_held=False)
+            if release == RELEASE_WITH_LEVEL_10:
+                queries |= write_states(build, states, is_held=True)
         subprocess.run(["tar", "--create", "--use-compress-program=xz -9", "--sort=name", "--owner=0", "--group=0", "--numeric-owner",
                         "--file", archive, "--directory", states, *queries], check=True)
         recorded = {name: record_scenario(build, archive, name, queries[scenario.state])
