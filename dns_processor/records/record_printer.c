@@ -13,7 +13,12 @@
 void hm_dns_print_name(const struct hm_dns_name *name, struct hm_buf *out)
 {
     for (const char *at = HM_DNS_NAME_TEXT(name); *at; at++) {
-        if (*at == '"' || *at == '$') { /* they begin strings and directives */
+        if (at[0] == '\\' && at[1] == '\\') { /* NSD misreads this escape at the end of a label */
+            hm_buf_append_text(out, "\\092");
+            at++;
+            continue;
+        }
+        if (strchr("\"$@", *at)) { /* they stand for a string, a directive and the origin */
             hm_put_u8(out, '\\');
         }
         hm_put_u8(out, (uint8_t)*at);

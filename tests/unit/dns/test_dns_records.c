@@ -561,6 +561,10 @@ TEST(test_names_that_end_in_the_zone_name_are_absolute)
         {"CAA", "0 issue \"ca.corp.internal\"", "0 issue \"ca.corp.internal\""},
         /* An unescaped quote would stay open until the end of the zone file. */
         {"NSEC", "\\\". A", "\\\". A"},
+        /* NSD refuses a bare @ as a label, and \\ at the end of a label. */
+        {"PTR", "\\064.example.", "\\@.example."},
+        {"PTR", "a\\\\.example.", "a\\092.example."},
+        {"PTR", "\\.\\\\\\\\\\.1.example.", "\\.\\092\\092\\.1.example."},
         {"CAA", "0 issue \"\"", "0 issue \"\""},
         {"APL", "1:10.0.0.0/8 !1:10.1.0.0/16", "1:10.0.0.0/8 !1:10.1.0.0/16"},
         /* The same rules apply to the names in every type. */
