@@ -23,6 +23,28 @@ static bool is_plain(enum hm_conf_syntax syntax, const char *text)
            !is_yaml_word(text);
 }
 
+/* Appends the escape of the first character of `text` if YAML would refuse the character, or would
+ * take it for a line break and drop the spaces around it. Returns the bytes consumed, or 0. */
+static size_t put_yaml_escape(const char *text, struct hm_buf *out)
+{
+    static const struct {
+        const char *character, *escape;
+    } rows[] = {
+        {"\u2028", "\\u2028"},
+        {"\u2029", "\\u2029"},
+        {"\ufffe", "\\ufffe"},
+        {"\uffff", "\\uffff"},
+    };
+    HM_EACH(rows, HM_COUNT(rows), row) {
+        size_t size = strlen(row->character);
+        if (strncmp(text, row->character, size) == 0) {
+            hm_buf_append_text(out, row->escape);
+            return size;
+        }
+    }
+    return 0;
+}
+
 /* YAML and nginx share these escapes. */
 void hm_conf_put_value(enum hm_conf_syntax syntax, const char *text, struct hm_buf *out)
 {
@@ -34,6 +56,11 @@ void hm_conf_put_value(enum hm_conf_syntax syntax, const char *text, struct hm_b
     }
     hm_put_u8(out, '"');
     for (; *text; text++) {
+        size_t consumed = syntax == HM_CONF_YAML ? put_yaml_escape(text, out) : 0;
+        if (consumed > 0) {
+            text += consumed - 1;
+            continue;
+        }
         const char *found = strchr(special, *text);
         if (found) {
             hm_put_u8(out, '\\');

@@ -10,18 +10,18 @@
 #include <unistd.h>
 
 static const char *const traps[] = {
-    "null",  "Null",        "~",       "true",       "FALSE",
-    "yes",   "no",          "on",      "off",        "y",
-    "123",   "1e3",         "0x1f",    "0o17",       "1_000",
-    ".inf",  "-",           "-a",      "a: b",       "a #b",
-    "#a",    "&a",          "*a",      "!a",         "{a}",
-    "[a]",   "a,b",         "%a",      "@a",         "`a`",
-    "'a'",   "\"a\"",       "a\\b",    "\\",         " a ",
-    "a\tb",  "a\nb",        "a;b",     "2026-12-21", "12:30:45",
-    "?",     "|",           ">",       "<<",         "=",
-    "---",   "...",         "$host",   "a{b",        "a}",
-    "${a}",  "10.0.0.1:80", "[::1]:7", "web",        "web.home.arpa",
-    "a-b_c", "\xc3\xa9",
+    "null",  "Null",        "~",          "true",       "FALSE",
+    "yes",   "no",          "on",         "off",        "y",
+    "123",   "1e3",         "0x1f",       "0o17",       "1_000",
+    ".inf",  "-",           "-a",         "a: b",       "a #b",
+    "#a",    "&a",          "*a",         "!a",         "{a}",
+    "[a]",   "a,b",         "%a",         "@a",         "`a`",
+    "'a'",   "\"a\"",       "a\\b",       "\\",         " a ",
+    "a\tb",  "a\nb",        "a;b",        "2026-12-21", "12:30:45",
+    "?",     "|",           ">",          "<<",         "=",
+    "---",   "...",         "$host",      "a{b",        "a}",
+    "${a}",  "10.0.0.1:80", "[::1]:7",    "web",        "web.home.arpa",
+    "a-b_c", "\xc3\xa9",    "a \u2028 b", " \u2029 ",   "a\ufffe\uffff",
 };
 
 TEST(test_quoted_yaml_values_round_trip, set_up, tear_down)
