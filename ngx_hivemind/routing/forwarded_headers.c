@@ -65,16 +65,30 @@ bool hm_forwarded_is_https(struct hm_bytes scheme)
     return equals_ignoring_case(scheme, "https");
 }
 
-/* A final '*' in `pattern` matches any rest. */
-static bool matches_header(struct hm_bytes name, const char *pattern)
+/* The beginning of a header's name, which is longer than every pattern, as an application may read
+ * it: in lowercase, and with a hyphen for each byte that is no letter or digit. */
+struct folded_name {
+    char text[32];
+};
+
+static struct folded_name fold_name(struct hm_bytes name)
 {
-    for (size_t i = 0; i < name.size && *pattern != '*'; i++, pattern++) {
-        int byte = name.data[i] < 0x80 && isalnum(name.data[i]) ? tolower(name.data[i]) : '-';
-        if (byte != *pattern) {
-            return false;
-        }
+    struct folded_name folded = {};
+    for (size_t i = 0; i < name.size && i < sizeof folded.text - 1; i++) {
+        const uint8_t byte = name.data[i];
+        folded.text[i] = (char)(byte < 0x80 && isalnum(byte) ? tolower(byte) : '-');
     }
-    return *pattern == '*' || *pattern == '\0';
+    return folded;
+}
+
+/* A final '*' in `pattern` matches any rest. */
+static bool matches_header(const struct folded_name *name, const char *pattern)
+{
+    size_t i = 0;
+    while (pattern[i] && pattern[i] == name->text[i]) {
+        i++;
+    }
+    return pattern[i] == '*' || pattern[i] == name->text[i];
 }
 
 bool hm_forwarded_may_carry_identity(struct hm_bytes name)
@@ -99,8 +113,9 @@ bool hm_forwarded_may_carry_identity(struct hm_bytes name)
                                            "x-rewrite-url",
                                            "x-user",
                                            "x-webauth-user"};
+    const struct folded_name folded = fold_name(name);
     for (size_t i = 0; i < HM_COUNT(patterns); i++) {
-        if (matches_header(name, patterns[i])) {
+        if (matches_header(&folded, patterns[i])) {
             return true;
         }
     }
@@ -109,13 +124,14 @@ bool hm_forwarded_may_carry_identity(struct hm_bytes name)
 
 bool hm_forwarded_matches_proxy_header(struct hm_bytes name)
 {
+    const struct folded_name folded = fold_name(name);
     /* A proxy that terminates TLS must report the scheme, and a client that forges the scheme
      * misleads only itself. */
-    if (matches_header(name, "x-forwarded-proto")) {
+    if (matches_header(&folded, "x-forwarded-proto")) {
         return false;
     }
-    return matches_header(name, "x-forwarded-*") || matches_header(name, "forwarded") ||
-           matches_header(name, "x-real-ip") || matches_header(name, "client-ip") ||
-           matches_header(name, "x-original-uri") || matches_header(name, "x-original-url") ||
-           matches_header(name, "x-rewrite-url");
+    return matches_header(&folded, "x-forwarded-*") || matches_header(&folded, "forwarded") ||
+           matches_header(&folded, "x-real-ip") || matches_header(&folded, "client-ip") ||
+           matches_header(&folded, "x-original-uri") || matches_header(&folded, "x-original-url") ||
+           matches_header(&folded, "x-rewrite-url");
 }

@@ -427,7 +427,8 @@ bool hm_site_next_allowlist(const struct hm_site *site, size_t *cursor, struct h
         return false;
     }
     const char *start = line + strlen(ALLOWLIST);
-    *list = (struct hm_bytes){(const uint8_t *)start, strcspn(start, "\n")};
+    /* A list can have several kilobytes, for which strcspn is much slower. */
+    *list = (struct hm_bytes){(const uint8_t *)start, (size_t)(strchrnul(start, '\n') - start)};
     *cursor = (size_t)(start - site->rules) + list->size;
     return true;
 }
