@@ -47,6 +47,14 @@ def test_packaged_binaries_are_hardened(tmp_path):
         check_file(path, tmp_path / f"usr/lib/debug/.build-id/{build_id[:2]}/{build_id[2:]}.debug")
 
 
+def test_the_package_has_the_monitoring_files_that_the_manual_names():
+    if not (BUILD / "deb").is_dir():
+        pytest.skip("no packages; `./build.sh deb` makes them")
+    (package,) = (BUILD / "deb").glob("hivemind_*.deb")
+    paths = {f"./usr/share/doc/hivemind/monitoring/{name}" for name in ("alerts.yml", "grafana.json")}
+    assert paths <= set(output("dpkg-deb", "--contents", package).split())
+
+
 @pytest.mark.needs("static_program")
 @pytest.mark.no_coverage
 def test_the_static_program_is_hardened():
