@@ -100,6 +100,8 @@ def test_a_surviving_control_node_recovers_the_cluster():
         output = hivemind("doctor", "-c", survivor.file).stdout
         assert f"c3 (127.0.0.1:{last.port}) is still running" in output and "c1 (" not in output, output
         assert "hivemind control rejoin --yes" in output, output
+        output = hivemind("doctor", "-c", host.file).stdout
+        assert "node c1 is down: it has not rejoined since a restore or recovery." in output, output
         for words in (), ("--yes",):  # it is not even asked
             done = host.cli("control rejoin", *words)
             assert done.returncode == 1 and "not fenced" in done.stderr, done

@@ -32,7 +32,20 @@ struct report {
 
 static const char *describe_outage(const struct hm_departure *node)
 {
+    if (node->reason == HM_REMOVAL_EXCLUDED) {
+        return "has not rejoined since a restore or recovery";
+    }
     return node->reason == HM_REMOVAL_STOPPED ? "was shut down" : "failed";
+}
+
+/* A restore removes nodes with the time of the backup, when they may still have been running. */
+static const char *describe_dated_outage(const struct hm_departure *node, struct hm_buf *out)
+{
+    hm_buf_append_text(out, describe_outage(node));
+    if (node->reason != HM_REMOVAL_EXCLUDED) {
+        hm_buf_printf(out, " at %s", HM_TIME_TEXT(node->time_ms));
+    }
+    return hm_buf_text(out);
 }
 
 /* Returns what clients lose without a node of the module's role, or NULL if they lose nothing. */
@@ -206,10 +219,11 @@ static void report_absent_node(struct report *report, const struct hm_departure 
         return;
     }
     hm_problem_list_add(&report->list, HM_PROBLEM_NODE_FAILED, name, "node %s is down", name);
+    HM_LOCAL(hm_buf, outage);
     hm_problem_set_detail(&report->list,
-                          "it %s at %s. Start or replace the node. If it was retired, run "
+                          "it %s. Start or replace the node. If it was retired, run "
                           "`hivemind forget %s`",
-                          describe_outage(node), HM_TIME_TEXT(node->time_ms), name);
+                          describe_dated_outage(node, &outage), name);
     hm_problem_set_command(&report->list, NULL, "hivemind token create --like %s", name);
 }
 
@@ -412,8 +426,9 @@ static void check_lost_service(struct report *report, json_t *seen, const struct
     }
     add_service_down(report, service, HM_CAUSE_HOST_FAILED);
     if (host) {
-        hm_problem_set_detail(&report->list, "its host %s %s at %s, and no instance is left",
-                              host->name.text, describe_outage(host), HM_TIME_TEXT(host->time_ms));
+        HM_LOCAL(hm_buf, outage);
+        hm_problem_set_detail(&report->list, "its host %s %s, and no instance is left",
+                              host->name.text, describe_dated_outage(host, &outage));
         hm_problem_set_command(&report->list, &host->name, "hivemind doctor");
     } else {
         hm_problem_set_detail(&report->list,
