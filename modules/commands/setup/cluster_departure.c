@@ -218,13 +218,13 @@ int hm_setup_retire_nodes(enum hm_setup_move move, const char *new_name)
     if (code == EXIT_OK && move == HM_SETUP_MOVE_CLONE) {
         puts("  clone:           this machine starts without services, and the original stays a "
              "member.\n"
-             "                   Delete the *.old directories: they contain the original's keys");
+             "                   Delete the *.old* directories: they contain the original's keys");
     } else if (code == EXIT_OK) {
         /* Write the drains first, so that drained services do not return to service. */
         keeps = keeps && hand_over(new_name, DRAINED, &drained) &&
                 hand_over(new_name, HM_RESTORE_ANNOUNCEMENTS, &announced);
         printf("  next steps:      %scopy your services, zones, roles and backup.conf from the "
-               "*.old directories.\n"
+               "*.old* directories.\n"
                "                   Delete those directories once they hold no data or secret that "
                "you still need.\n"
                "                   The keys in them stay valid for the old node name until you "

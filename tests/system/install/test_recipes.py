@@ -356,6 +356,14 @@ def test_prometheus_guide_works_as_written():
         expected = {f"m{n}.host.corp.internal:9100" for n in (1, 2)}
         until("both are scraped", lambda: scraped(one) == expected)
 
+        with Recipe("monitoring", "Monitor nginx") as metrics:
+            two.write("/etc/nginx/conf.d/metrics.conf", metrics.next("nginx").replace("10.9.0.5", one.address))
+            one.write("/etc/prometheus/prometheus.yml",
+                      "global: {scrape_interval: 1s, scrape_timeout: 1s}\n" + metrics.next("yaml").replace("10.9.0.21", two.address))
+        two.run("systemctl reload nginx")
+        one.run("systemctl reload prometheus")
+        until("nginx is scraped", lambda: scraped(one) == {f"{two.address}:8611"})
+
 
 def test_https_guide_gives_every_nginx_the_certificate():
     """One machine gets the certificate, and both have it; the authority may ask either."""
