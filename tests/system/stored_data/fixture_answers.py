@@ -20,7 +20,7 @@ import dnsquery
 import dnsupdate
 from cluster import DEADLINE_S, ENVIRONMENT, until
 from fixture_cluster import (ADDRESSES, API_PORT, API_TOKEN, BLOCKS, CONTROL, DNS_PORT, HTTP_PORT, HTTPS_PORT, NGINX, REVOKED_HOST,
-                             SECRETS_BACKUP, SETTLE_S, STATUS_PORT, Backend, FixtureCluster)
+                             SECRETS_BACKUP, SETTLE_S, STATUS_PORT, ZONES_FILE, Backend, FixtureCluster)
 
 DNS_TYPES = {"A": dnsquery.A, "TXT": dnsquery.TXT, "SRV": dnsquery.SRV, "PTR": 12, "DNSKEY": 48}
 AXFR = 252
@@ -152,10 +152,12 @@ def probe_drains(cluster: FixtureCluster, node: str) -> list[str]:
 
 
 def probe_zone_edit(cluster: FixtureCluster, node: str) -> str:
-    """A start commits an edit only if the node has stored the values that it had applied."""
+    """A start commits an edit only if the node has stored the values that it had applied. The first start may have replaced an
+    unreadable file, so this start gets the fixture's file again."""
     cluster.stop(node)
+    shutil.copy(cluster.directory / ZONES_FILE, cluster.directory / node)
     cluster.start_node(node, zones="zones: [{name: home.arpa, ttl: {service: 11s}}, {name: corp.example}]")
-    until("the edit is committed", lambda: read_dns(cluster, CONTROL, "web.home.arpa", "A")[-1].startswith("11 "), SETTLE_S)
+    until("the edit is committed", lambda: read_dns(cluster, CONTROL, "web.home.arpa", "A")[-1].startswith("11 "))
     return "committed"
 
 

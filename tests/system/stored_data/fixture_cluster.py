@@ -27,6 +27,7 @@ ROLES = {CONTROL: "control, dns, host, http, names, store, vip", HOST: "dns, hos
          DRAINED_HOST: "host"}
 # The folders with nginx's blocks, with the static files, and with the output of `hivemind https backup`.
 BLOCKS, STATIC_FILES, SECRETS_BACKUP = "conf.d", "www", "secrets"
+ZONES_FILE = "dns-zones"  # has the values of the zones that a DNS server has applied
 STATIC_ROOT = "/srv"  # a block has the path of its files, so that path must be the same in every run
 NODE_PORT, NGINX_NODE_PORT, DNS_PORT, API_PORT, HTTP_PORT, HTTPS_PORT, STATUS_PORT = 9610, 9611, 5353, 8610, 8080, 8443, 8081
 BACKEND_PORTS = [*range(8001, 8012), *range(8101, 8111)]
@@ -148,7 +149,7 @@ class FixtureCluster:
 
     def mount_static_files(self) -> None:
         subprocess.run(["mount", "--bind", self.directory / STATIC_FILES, STATIC_ROOT], check=True)
-        self.mounts.callback(subprocess.run, ["umount", "--lazy", STATIC_ROOT], check=True)
+        self.mounts.callback(lambda: subprocess.run(["umount", "--lazy", STATIC_ROOT], check=True))
 
     def write_file(self, name: str, text: str) -> pathlib.Path:
         file = self.directory / name

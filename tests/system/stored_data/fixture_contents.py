@@ -9,7 +9,7 @@ import unittest.mock
 from cluster import until
 from fixture_answers import call_api, read_answer, read_secrets_backup, read_serial
 from fixture_cluster import (BLOCKS, CONTROL, DRAINED_HOST, HOST, HTTP_PORT, LOST_HOST, NGINX, REVOKED_HOST, SECRETS_BACKUP, SETTLE_S,
-                             STATIC_FILES, STATIC_ROOT, Backend, FixtureCluster)
+                             STATIC_FILES, STATIC_ROOT, ZONES_FILE, Backend, FixtureCluster)
 from site_logins import encode_credentials, make_digest, make_password
 
 LEVEL_OF_3_0 = 13
@@ -294,7 +294,7 @@ def finish_data_of_3_0(cluster: FixtureCluster) -> None:
     read_secrets_backup(cluster)
     for node in HOST, CONTROL:
         cluster.stop(node)
-        (cluster.directory / node / "dns-zones").unlink()
+        (cluster.directory / node / ZONES_FILE).unlink()
         cluster.start_node(node)
         cluster.await_success(node, "status")
 

@@ -14,7 +14,7 @@ from typing import Any
 
 from cluster import ENVIRONMENT
 from fixture_answers import PROBE_PREFIX, find_differences, read_answer
-from fixture_cluster import CONTROL, DRAINED_HOST, HOST, NGINX, REVOKED_HOST, SETTLE_S, STATIC_FILES, FixtureCluster
+from fixture_cluster import CONTROL, DRAINED_HOST, HOST, NGINX, REVOKED_HOST, SETTLE_S, STATIC_FILES, ZONES_FILE, FixtureCluster
 
 FOLDER = pathlib.Path(__file__).resolve().parent
 ARCHIVE, ANSWERS = "data.tar.xz", "answers.json"
@@ -78,6 +78,8 @@ def open_scenario(cluster: FixtureCluster, archive: pathlib.Path, scenario: Scen
     """Starts the nodes with the clock at the time when the state was written, so that nothing has expired. No node gets a token."""
     unpack_state(archive, scenario.state, cluster.directory)
     cluster.set_clock(int((cluster.directory / "time").read_text()))
+    for file in (cluster.directory / HOST).glob(ZONES_FILE):
+        shutil.copy(file, cluster.directory)  # for probe_zone_edit()
     if (cluster.directory / STATIC_FILES).exists():
         cluster.mount_static_files()
     if scenario.start == "restore":
