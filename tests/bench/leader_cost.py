@@ -15,11 +15,17 @@ import time
 
 from demo import Failed
 from figures import Figures
+from fleet import parse_list
 from fleet_processes import Measurement, Resolver, paced
 from fleet_systems import SERVICES, SMALL_INSTANCES, VERSIONS, Catalog, Consul, Hivemind
 
 DNS_ADDRESS = "127.79.1.1"
 IDLE_S, COLD_S, SETTLE_S = 10, 65, 1
+# The kind of change, the changes per second, and the positions of the services on a host. No change may precede `cold`.
+WORKLOADS = {"cold": ("a service of 20, cold", 20, range(1, SERVICES)),
+             "slow": ("a service of 20", 20, range(1, SERVICES)),
+             "fast": ("a service of 20", 200, range(1, SERVICES)),
+             "large": ("the service on every host", 20, [0])}
 
 
 class SeparateDns(Hivemind):
@@ -49,7 +55,6 @@ def measure_changes(measurement, count, per_s, positions):
 
 def measure_system(create_system, options):
     """Returns {kind of change: CPU milliseconds per change}."""
-    small, count = range(1, SERVICES), options.changes
     with contextlib.ExitStack() as stack:
         system = create_system(stack, Catalog(options.hosts))
         print(f"bench leader_cost: {type(system).__name__}", file=sys.stderr, flush=True)
@@ -59,11 +64,14 @@ def measure_system(create_system, options):
             measurement.resolvers = [stack.enter_context(contextlib.closing(Resolver(system, DNS_ADDRESS)))]
         measurement.run_start()
         term = system.term()
-        time.sleep(COLD_S - IDLE_S)
-        costs = {"a service of 20, cold, 20 changes per second": measure_changes(measurement, options.hosts, 20, small),
-                 "a service of 20, 20 changes per second": measure_changes(measurement, count, 20, small),
-                 "a service of 20, 200 changes per second": measure_changes(measurement, count, 200, small),
-                 "the service on every host, 20 changes per second": measure_changes(measurement, count, 20, [0])}
+        costs = {}
+        for workload, (kind, per_s, positions) in WORKLOADS.items():
+            if workload not in options.workloads:
+                continue
+            if workload == "cold":
+                time.sleep(COLD_S - IDLE_S)
+            count = options.hosts if workload == "cold" else options.changes
+            costs[f"{kind}, {per_s} changes per second"] = measure_changes(measurement, count, per_s, positions)
         if system.term() != term:
             raise Failed("the leader has changed; repeat the run on an idle machine")
         return costs
@@ -73,6 +81,7 @@ def main():
     parser = argparse.ArgumentParser(prog="bench leader_cost", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--hosts", type=int, default=100, choices=range(SMALL_INSTANCES, 161, SMALL_INSTANCES), help="default: %(default)s")
     parser.add_argument("--changes", type=int, default=500, help="for each figure that is not cold; default: %(default)s")
+    parser.add_argument("--workloads", type=parse_list(WORKLOADS), default=",".join(WORKLOADS), help="default: %(default)s")
     parser.add_argument("--consul", metavar="PROGRAM", help="also measure Consul")
     parser.add_argument("--json", metavar="FILE", help="write the figures")
     options = parser.parse_args()

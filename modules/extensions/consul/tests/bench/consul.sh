@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# consul.sh --consul PROGRAM [--coredns PROGRAM] [--json FILE]: compares Hivemind with Consul and CoreDNS; see
+# consul.sh --consul PROGRAM [--coredns PROGRAM] [--rounds N] [--json FILE]: compares Hivemind with Consul and CoreDNS; see
 # consul_comparison.py. Debian packages neither program, so their paths are arguments. Needs root for a network namespace.
 set -euo pipefail
 cd "$(dirname "$0")/../../../../.."

@@ -31,7 +31,6 @@ from processes import cpu_seconds, memory_kib
 from secure import Secure
 
 SERVICES = 100
-FAILURE_ROUNDS = 5
 LOAD_ROUNDS, LOAD_SECONDS = 3, 2
 SETTLE_SECONDS = 5
 PHASE_SECONDS = 4  # a multiple of the probe intervals of both systems
@@ -182,7 +181,7 @@ def measure_query_cpu(pid, port, zone):
     return statistics.median(costs)
 
 
-def measure_cluster(system):
+def measure_cluster(system, failure_rounds):
     """Returns {(figure, unit): value}."""
     time.sleep(SETTLE_SECONDS)
     results = {("Idle memory of a server (PSS)", "MiB"): memory_kib(system.server_pid)[1] / 1024,
@@ -191,7 +190,7 @@ def measure_cluster(system):
     for share in 50, 99:
         results[f"Registration to DNS answer, p{share}", "ms"] = percentile(latencies, share)
     for name, signal_number in ("Machine failure", signal.SIGSTOP), ("Daemon crash", signal.SIGKILL):
-        rounds = [time_removal(system, signal_number) for _ in range(FAILURE_ROUNDS)]
+        rounds = [time_removal(system, signal_number) for _ in range(failure_rounds)]
         for key, text in ("left", "until clients leave an instance that has a healthy sibling"), ("removed", "to removal"):
             results[f"{name} {text}, median", "s"] = statistics.median(seconds[key] for seconds in rounds)
     results["CPU per DNS query", "us"] = measure_query_cpu(system.server_pid, system.dns_port, system.zone)
@@ -226,15 +225,18 @@ def main():
     parser = argparse.ArgumentParser(prog="./build.sh bench consul", description=__doc__)
     parser.add_argument("--consul", metavar="PROGRAM", type=find_program, required=True)
     parser.add_argument("--coredns", metavar="PROGRAM", type=find_program)
+    parser.add_argument("--rounds", type=int, default=5, help="failures of each kind; default: %(default)s")
     parser.add_argument("--json", metavar="FILE", help="also write the figures to this file")
     options = parser.parse_args()
+    if options.rounds < 1:
+        parser.error("--rounds must be at least 1")
 
     print("-- measuring Hivemind", file=sys.stderr)
     with contextlib.ExitStack() as stack:
-        ours = measure_cluster(Hivemind(stack))
+        ours = measure_cluster(Hivemind(stack), options.rounds)
     print("-- measuring Consul", file=sys.stderr)
     with contextlib.ExitStack() as stack:
-        theirs = measure_cluster(Consul(stack, options.consul))
+        theirs = measure_cluster(Consul(stack, options.consul), options.rounds)
 
     figures = Figures("Consul's first server has -bootstrap. All agents have -retry-interval=1s and no update check.")
     consul = f"Consul {read_version(options.consul)}"
