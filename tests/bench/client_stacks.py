@@ -181,7 +181,7 @@ class TraefikStack(Stack):
         self.servers["proxy"] = self.spawn("traefik", [
             "env", "--ignore-environment",  # Traefik would obey HTTP_PROXY
             self.traefik, "--entrypoints.http.address=127.0.0.1:80", f"--providers.consulcatalog.endpoint.address={SERVER}:8500",
-            "--global.checkNewVersion=false", *(TUNED_OPTIONS if self.is_tuned else [])])
+            "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false", *(TUNED_OPTIONS if self.is_tuned else [])])
 
     def start_agent(self, machine):
         self.hosts[machine] = self.spawn_on(machine, "host", "env", "--ignore-environment", *self.agent_command(

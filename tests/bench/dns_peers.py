@@ -78,6 +78,7 @@ options {{
     listen-on-v6 {{ none; }};
     pid-file none;
     recursion no;
+    dnssec-validation no;  // otherwise, BIND asks the root servers for their keys
     notify no;
     querylog no;
     minimal-responses yes;
