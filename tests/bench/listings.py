@@ -153,12 +153,12 @@ class Bench:
         try:
             def open_page():
                 browser.open(f"http://127.0.0.1:{self.port}/")
-                return browser.until("loaded && $('services-list').innerText")
+                return browser.until(f"$('services-list').innerText.includes('of {self.hosts:,}')")
 
             def read_metric(name):
                 return next(one["value"] for one in browser.call("Performance.getMetrics")["metrics"] if one["name"] == name)
 
-            self.measure("web UI, first picture", open_page, lambda text: f"of {self.hosts:,}" in text)
+            self.measure("web UI, first picture", open_page, bool)
             browser.call("Performance.enable", timeDomain="threadTicks")
             browser.until("$('link').innerText == 'live' && events.size > 4000")
             browser.requests.clear()
