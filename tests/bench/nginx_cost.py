@@ -112,12 +112,13 @@ def convert_to_stock(config):
 
 
 def start_stock_nginx(stack, backend_ports, loop_mark):
-    """Returns a running nginx without the module. Its generated server sends `loop_mark` as the header CDN-Loop, which
-    the module adds without a directive."""
+    """Returns a running nginx without the module. Its generated server sends `loop_mark` as the header CDN-Loop, and
+    the header X-Request-ID. The module adds both without a directive."""
     nginx = create_nginx(stack, backend_ports)
     (nginx.dir / "tls.pem").write_text(CERTIFICATE)
     sites = convert_to_stock((nginx.dir / SITES).read_text())
-    nginx.write(sites.replace("proxy_set_header", f'proxy_set_header CDN-Loop "{loop_mark}"; proxy_set_header', 1), SITES)
+    headers = f'proxy_set_header CDN-Loop "{loop_mark}"; proxy_set_header X-Request-ID $request_id;'
+    nginx.write(sites.replace("proxy_set_header", f"{headers} proxy_set_header", 1), SITES)
     start_nginx(stack, nginx, convert_to_stock(PROXY), "ngx_http_send_response")  # called by `return`
     return nginx
 
@@ -144,6 +145,11 @@ def capture_backend_request(nginx, backend_ports):
         response = connection.getresponse()
         expect(response.status, 200, "the status of the generated server")
         return response.read().decode()
+
+
+def list_comparable_lines(request):
+    """Omits the order of the headers, and the value of the random request ID."""
+    return sorted(re.sub(r"^(X-Request-ID): [0-9a-f]{32}$", r"\1", request, flags=re.M).splitlines())
 
 
 def count_instructions(nginx, upstream):
@@ -186,7 +192,8 @@ def main():
 
         request = capture_backend_request(nginx, ports)
         stock = start_stock_nginx(stack, ports, re.search(r"^CDN-Loop: (.*)", request, re.M)[1])
-        expect(capture_backend_request(stock, ports), request, "the request from the stock nginx")
+        expect(list_comparable_lines(capture_backend_request(stock, ports)), list_comparable_lines(request),
+               "the request from the stock nginx")
         print(f"The backend receives this request from both generated servers:\n{request}", end="", flush=True)
 
         start_nginx(stack, create_nginx(stack, ports), BACKENDS)
