@@ -197,11 +197,13 @@ def read_metric(text, name, label):
 
 
 def check_health(run):
-    """The other checks wait for this one, which tells that the step and the health checks have taken effect."""
+    """The other checks wait for this one, which tells that the step and the health checks have taken effect. They also reuse its
+    listing, so the listing itself must show the step, and not only the metrics that are read later."""
     state = run.state
     run.listing = run.cluster.instances()
     compare("the instances", sorted(run.listing), [instance.key for instance in state.instances()])
     for instance in state.instances():
+        compare(f"condition of {instance.key}", run.listing[instance.key]["condition"], state.condition(instance))
         if state.condition(instance) == "healthy" and instance.key in state.passed:
             compare(f"health of {instance.key}", run.listing[instance.key]["health"], "passing")
     conditions = collections.Counter(state.condition(instance).replace("closed", "failing") for instance in state.instances())
