@@ -1,6 +1,5 @@
 """Hosts with the vip role in network namespaces, and an observer that records which host answers for a virtual IP."""
 
-import contextlib
 import re
 import socket
 import subprocess
@@ -29,6 +28,7 @@ class Observer:
                          self.target)
         self.answers = []
         self.claims = []  # gratuitous ones
+        self.settled_at = 0  # when the last request was sent whose answers have all been read
         self.ends = False
         self.lets_go = False  # claims the address once, when a host asks who has it
         self.thread = threading.Thread(target=self.run)
@@ -40,15 +40,18 @@ class Observer:
             if time.monotonic() >= last_request + 0.01:
                 last_request = time.monotonic()
                 self.socket.send(self.question)
-            with contextlib.suppress(TimeoutError):
+            try:
                 packet = self.socket.recv(100)
-                if packet[20:22] == b"\x00\x02" and packet[28:32] == self.target:
-                    self.answers.append((time.monotonic(), packet[22:28].hex(":")))
-                elif packet[28:32] == packet[38:42] == self.target:
-                    self.claims.append((time.monotonic(), packet[22:28].hex(":")))
-                elif self.lets_go and packet[28:32] == bytes(4) and packet[38:42] == self.target and packet[22:28].hex(":") != self.mac:
-                    self.lets_go = False
-                    self.claim()
+            except TimeoutError:
+                self.settled_at = last_request
+                continue
+            if packet[20:22] == b"\x00\x02" and packet[28:32] == self.target:
+                self.answers.append((time.monotonic(), packet[22:28].hex(":")))
+            elif packet[28:32] == packet[38:42] == self.target:
+                self.claims.append((time.monotonic(), packet[22:28].hex(":")))
+            elif self.lets_go and packet[28:32] == bytes(4) and packet[38:42] == self.target and packet[22:28].hex(":") != self.mac:
+                self.lets_go = False
+                self.claim()
 
     def claim(self):
         """Says that this machine has the address."""
@@ -66,8 +69,9 @@ class Observer:
         self.socket.close()
 
     def holders(self):
-        """Who has answered in the last 0.1 s."""
-        return {mac for when, mac in self.answers[-50:] if when > time.monotonic() - 0.1}
+        """Who has answered in the last 0.1 s of the observation. A pause of the observer's own thread is no silence."""
+        since = self.settled_at - 0.1
+        return {mac for when, mac in self.answers[-50:] if when > since}
 
     def since(self, start):
         """The longest silence, and how long two machines had the address."""
