@@ -3,6 +3,7 @@ nginx. A power loss is."""
 
 import contextlib
 import json
+import re
 
 import pytest
 
@@ -57,6 +58,11 @@ def is_suspected(observer, name):
     return any(line.startswith(f"{name} ") and " suspect " in line for members in lists for line in members.splitlines())
 
 
+def count_alive(observer):
+    """A node that restarts within its grace period stays a member, and is "stopping" until the observer has heard from it."""
+    return len(re.findall(r"\balive\b", observer.run("hivemind members --all").stdout))
+
+
 def test_shutdown_is_not_a_failure():
     with contextlib.ExitStack() as stack:
         leader, observer, _, plain = hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in range(1, 5)]
@@ -89,6 +95,8 @@ def test_shutdown_is_not_a_failure():
 
         plain.reboot()
         await_members(observer, len(hosts))
+        until("the control nodes know that both nodes have restarted",
+              lambda: all(count_alive(host) == 2 * len(hosts) for host in hosts if host is not plain), REMOVAL_SECONDS)
         assert {kind for _, kind in list_removals(observer)} == {"member_stopped"}, list_removals(observer)
         browser.until("$('legend').innerText.includes('4 alive')")
 
