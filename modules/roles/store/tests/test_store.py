@@ -244,7 +244,9 @@ def test_rows_are_read_and_written_over_http():
         nodes = three(cluster, http=ports)
         one, other = ports[:2]
         run(nodes[0], "create", "blog")
-        until("it is there", lambda: http_request(one, "PUT", "/blog/user:ann", {"name": "Ann", "x": 1})[0] == 200)
+        # A node forwards writes until its replica is ready, so its reads without a version could miss them.
+        until("the replicas are ready", lambda: all(node.facts().get("store.blog") == "ready" for node in nodes))
+        assert http_request(one, "PUT", "/blog/user:ann", {"name": "Ann", "x": 1})[0] == 200
         status, saved = http_request(one, "PATCH", "/blog/user:ann", {"bio": "hi", "x": None})
         assert status == 200 and saved["acks"] >= 2 and saved["key"] == "user:ann", saved
         read = http_request(other, "GET", f"/blog/user:ann?version={saved['version']}")
@@ -293,7 +295,7 @@ def test_rows_are_read_and_written_over_http():
         sql = "SELECT key, row->>'x' AS x FROM rows WHERE key LIKE 'todo:%' ORDER BY key"
         report = http_request(one, "GET", f"/blog?sql={urllib.parse.quote(sql)}")[1]
         assert report["columns"] == ["key", "x"] and report["rows"][0] == ["todo:a", "a"], report
-        assert "todo:a  a" in run(nodes[1], "query", "blog", sql)
+        until("the other replica has the row", lambda: "todo:a  a" in run(nodes[1], "query", "blog", sql))
         for value, text in (("1e999", "Inf"), ("x'ff'", None), ("1.5", 1.5), ("''", ""), ("typeof(fts3_tokenizer('simple'))", "null"),
                             ("value FROM json_each('[7]')", 7)):
             assert http_request(one, "GET", f"/blog?sql=SELECT%20{urllib.parse.quote(value)}")[1]["rows"] == [[text]], value
