@@ -3,6 +3,9 @@
 
 #include "core/wire/message.h"
 
+/* Tells the user that a service with a rejected claim retains the names that it had. */
+#define HM_VHOSTS_ARE_KEPT "earlier virtual hosts are kept"
+
 /* Returns the message that the members of a cluster at the feature level `level` can read. The
  * message points into `refusals` and `arena`. */
 struct hm_message hm_service_refusals_to_message(const struct hm_service_refusals *refusals,

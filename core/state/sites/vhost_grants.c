@@ -44,7 +44,7 @@ const struct hm_record *hm_state_find_vhost(const struct hm_state *state, struct
 #define REFUSALS_MAX 256u
 #define ALSO_REFUSED "; also refused: "
 /* Space reserved in a reason for the text that follows the list of other virtual hosts. */
-#define REST_BYTES sizeof(ALSO_REFUSED "1000 more; earlier virtual hosts are kept")
+#define REST_BYTES sizeof(ALSO_REFUSED "1000 more; " HM_VHOSTS_ARE_KEPT)
 
 /* Returns true if the virtual host is reserved and this claim is not entitled to it. */
 static bool is_reserved_against(const struct hm_state *state,
@@ -219,7 +219,7 @@ void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
                       &arena);
         if (refusal.claim.retained_count) {
             size_t used = strlen(reason);
-            snprintf(reason + used, sizeof reason - used, "; earlier virtual hosts are kept");
+            snprintf(reason + used, sizeof reason - used, "; " HM_VHOSTS_ARE_KEPT);
         }
         add_refusal(&refusals, &refusal, reason, &arena);
         if (!out->reason[0]) {

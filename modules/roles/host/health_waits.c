@@ -2,6 +2,7 @@
  * a result, so that a report is OK only if the instances receive traffic. */
 #include "core/private_api/host_calls.h"
 #include "core/service/instance_selector.h"
+#include "core/wire/service_refusals.h"
 #include "modules/roles/host/host.h"
 
 /* Further requests are answered with the current health, without a wait. */
@@ -15,6 +16,7 @@ struct hm_health_wait {
     uint64_t token;
     bool is_undrain;
     bool is_published;
+    bool has_retained_vhosts;           /* see hm_host_note_retained_vhosts() */
     struct hm_change_instance selector; /* only the service, port, address and timeout are set */
     struct hm_addr addr;                /* address for the report; none: several instances */
     char *warning;                      /* owned; NULL: none */
@@ -108,8 +110,11 @@ static void report_change(struct hm_host *host, const struct hm_health_wait *wai
                       wait->selector.service.text);
     }
     bool is_ready = reason.size == 0;
+    if (wait->has_retained_vhosts) {
+        hm_buf_printf(&reason, "%s" HM_VHOSTS_ARE_KEPT, reason.size ? "; " : "");
+    }
     if (wait->warning) {
-        hm_buf_printf(&reason, "%s%s", is_ready ? "" : "; ", wait->warning);
+        hm_buf_printf(&reason, "%s%s", reason.size ? "; " : "", wait->warning);
     }
     uint32_t waited_ms = (uint32_t)(hm_module_now(host->ctx) - wait->since);
     uint32_t left_ms = wait->selector.timeout_ms - hm_min(waited_ms, wait->selector.timeout_ms);
@@ -197,6 +202,15 @@ void hm_host_report_after_checks(struct hm_host *host, const struct hm_host_requ
     }
     hm_host_save_temporary(host);
     hm_host_wake(host);
+}
+
+void hm_host_note_retained_vhosts(struct hm_host *host, const struct hm_name *service)
+{
+    HM_EACH(host->health_waits, host->health_wait_count, wait) {
+        if (!wait->is_undrain && hm_name_equal_nocase(&wait->selector.service, service)) {
+            wait->has_retained_vhosts = true;
+        }
+    }
 }
 
 void hm_host_tick_health_waits(struct hm_host *host)

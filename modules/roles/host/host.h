@@ -153,6 +153,9 @@ void hm_host_report_after_checks(struct hm_host *host, const struct hm_host_requ
                                  const struct hm_addr *addr, const char *warning);
 /* Answers the requests whose checks have a result, or which have waited too long. Call it after
  * the results have been published. */
+/* Call when a service gets its earlier virtual hosts back after a rejection. An announcement that
+ * still waits reports a later version, for which the log no longer mentions those names. */
+void hm_host_note_retained_vhosts(struct hm_host *host, const struct hm_name *service);
 void hm_host_tick_health_waits(struct hm_host *host);
 hm_ms hm_host_health_waits_deadline(const struct hm_host *host);
 void hm_host_free_health_waits(struct hm_host *host);

@@ -417,8 +417,11 @@ static void handle_rejections(struct hm_module_ctx *ctx, struct hm_bytes refusal
     hm_buf_set(&host->refusals, refusals);
     const struct hm_service_refusals refused = hm_service_refusals_decode(refusals, &arena);
     HM_EACH(refused.services, refused.services_count, one) {
-        changed |= hm_host_services_add_vhosts(&host->settings.services, &one->claim.service,
-                                               one->claim.retained, one->claim.retained_count);
+        if (hm_host_services_add_vhosts(&host->settings.services, &one->claim.service,
+                                        one->claim.retained, one->claim.retained_count)) {
+            hm_host_note_retained_vhosts(host, &one->claim.service);
+            changed = true;
+        }
     }
     if (changed) {
         hm_host_save_announcements(host);

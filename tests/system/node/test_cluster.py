@@ -135,15 +135,19 @@ def test_a_refused_virtual_host_does_not_affect_the_others():
         nodes = start_cluster(cluster, ["h1", "h2"])
         ours, back = nodes["h1"], "vhosts_reserved ours.test deleted"
         committed(nodes["h2"].cli("announce", "shop", "81", "--vhost", "theirs.test"))
-        # A port that refuses is published too, and only one commit must follow each command.
-        committed(ours.cli("announce", "web", "80", "--vhost", "ours.test", "--check=none"))
+        committed(ours.cli("announce", "web", "80", "--vhost", "ours.test"))
         mixed = nodes["h2"].cli("announce", "web", "82", "--vhost", "more.test")
         assert "web on h1 has a different virtual host, ours.test" in mixed.stderr, mixed
         mixed = nodes["h2"].cli("announce", "web", "82", "--vhost", "more.test", "--vhost", "ours.test")
         assert "different virtual host" not in mixed.stderr, mixed
         committed(nodes["h2"].cli("withdraw", "web"))
-        done = ours.cli("announce", "web", "80", "--vhost", "theirs.test", "--check=none")
-        assert done.returncode == 1 and "earlier virtual hosts are kept" in done.stderr, done
+        done = ours.cli("announce", "web", "80", "--vhost", "theirs.test")
+        assert done.returncode == 1 and done.stderr.count("earlier virtual hosts are kept") == 1, done
+        # The cluster rejects the name while the command still waits for a check that gets no response.
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            check = f"--check=:{silent.getsockname()[1]}/"
+            done = ours.cli("announce", "web", "80", "--vhost", "theirs.test", check)
+        assert done.returncode == 1 and done.stderr.count("earlier virtual hosts are kept") == 1, done
         until("it is kept", lambda: b"ours.test" in (ours.data / "host-announcements").read_bytes())
         ours.kill()
         until("h1 is removed", lambda: "h1" not in nodes["c1"].members())
