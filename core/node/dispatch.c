@@ -164,6 +164,7 @@ static const struct row rows[] = {
     [HM_MSG_submit] = {.request = hm_proposals_on_submit},
     [HM_MSG_records_pull] = {.request = hm_initial_sync_on_pull},
     [HM_MSG_version_query] = {.request = hm_propagation_report_on_query},
+    [HM_MSG_announcement_query] = {.request = hm_propagation_report_on_query},
     [HM_MSG_status_query] = {.request = hm_query_on_status_query},
     [HM_MSG_settings_query] = {.request = hm_node_on_settings_query},
     [HM_MSG_instances_page_query] = {.request = hm_instance_listing_on_query},

@@ -102,7 +102,11 @@ static enum hm_status announce(struct hm_module_ctx *ctx, const struct hm_reques
         publish_huge(ctx);
         return HM_OK;
     }
-    struct hm_service service = {.name = wanted->service, .port = wanted->port, .weight = 100};
+    struct hm_service service = {.name = wanted->service,
+                                 .port = wanted->port,
+                                 .weight = 100,
+                                 .vhosts = wanted->vhosts,
+                                 .vhosts_count = wanted->vhosts_count};
     struct hm_version version = hm_module_publish_config(
         ctx, &(struct hm_host_config){.services = &service, .services_count = 1});
     hm_module_save_file(ctx, "announcements", hm_name_bytes(&wanted->service));

@@ -1,6 +1,7 @@
 /* Change reports. The announcing node fetches the list of consumers from a control node, and
  * queries each consumer for the version of this host's config that it serves. A consumer
- * responds as soon as it serves the requested version. */
+ * responds as soon as it serves the requested version. A pushed config can arrive before the log
+ * grants its virtual hosts, so the query for an announcement also waits for those grants. */
 #include "core/node/host/propagation_report.h"
 
 #include "core/node/catalog/catalog.h"
@@ -12,6 +13,8 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/roles.h"
 #include "core/service/host_config.h"
+#include "core/state/membership/feature_hold.h"
+#include "core/wire/feature.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -36,7 +39,9 @@ struct hm_propagation_reports {
 struct awaited_consumer {
     size_t role; /* index into hm_change_wait.roles */
     struct hm_name name;
+    struct hm_peer peer;
     uint64_t call;
+    bool awaits_grants; /* the call is an announcement_query */
     bool serves;
 };
 
@@ -65,18 +70,43 @@ struct hm_change_wait {
 
 /* ---- the consumer ---- */
 
+/* Returns either query in the form of an announcement_query. A version_query has no service. */
+static struct hm_announcement_query read_query(const struct hm_message *message)
+{
+    if (message->kind == HM_MSG_announcement_query) {
+        return message->announcement_query;
+    }
+    const struct hm_version_query *query = &message->version_query;
+    return (struct hm_announcement_query){
+        .host = query->host, .version = query->version, .timeout_ms = query->timeout_ms};
+}
+
+static bool lacks_grant(const struct hm_catalog *catalog, const struct hm_host_config *config,
+                        const struct hm_name *service)
+{
+    HM_EACH(config->services, config->services_count, instance) {
+        if (hm_name_equal_nocase(&instance->name, service) &&
+            HM_FIND(instance->vhosts, instance->vhosts_count, vhost,
+                    !hm_catalog_is_granted(catalog, vhost->name, service))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool answer_version(struct hm_node *node, const struct hm_request *request, uint64_t,
                            bool now)
 {
-    const struct hm_version_query *query = &request->message->version_query;
+    const struct hm_announcement_query query = read_query(request->message);
     const struct hm_catalog_host *host =
-        node->catalog ? hm_catalog_host(node->catalog, &query->host) : NULL;
+        node->catalog ? hm_catalog_host(node->catalog, &query.host) : NULL;
     struct hm_version version = host ? host->version : (struct hm_version){0, 0};
-    if (!hm_version_is_newer(&query->version, &version) &&
-        (!hm_roles_all_serve(node) || node->state_as_of_ms)) {
+    if (host && !hm_version_is_newer(&query.version, &version) &&
+        (lacks_grant(node->catalog, host->config, &query.service) || !hm_roles_all_serve(node) ||
+         node->state_as_of_ms)) {
         version = (struct hm_version){0, 0}; /* the version is known here, but not served yet */
     }
-    if (!now && hm_version_is_newer(&query->version, &version)) {
+    if (!now && hm_version_is_newer(&query.version, &version)) {
         return false;
     }
     hm_incoming_answer(node, request->token, &HM_MSG(version_reply, .version = version));
@@ -85,7 +115,7 @@ static bool answer_version(struct hm_node *node, const struct hm_request *reques
 
 void hm_propagation_report_on_query(struct hm_node *node, const struct hm_request *request)
 {
-    uint32_t timeout_ms = request->message->version_query.timeout_ms;
+    uint32_t timeout_ms = read_query(request->message).timeout_ms;
     hm_incoming_hold(node, request, 0, hm_min(timeout_ms, WAIT_MS), answer_version);
 }
 
@@ -161,16 +191,45 @@ void hm_propagation_report_request(struct hm_node *node, struct hm_call *call)
                     node->now + hm_min(FAST_RETRY_MS * call->attempt, RETRY_MS));
 }
 
+static void send_query(struct hm_node *node, const struct hm_change_wait *wait,
+                       struct awaited_consumer *consumer)
+{
+    struct hm_call *call = hm_calls_add(&node->calls, HM_CALL_VERSION, wait->number, wait->until);
+    struct hm_message query = HM_MSG(version_query, .call = call->id, .host = node->id,
+                                     .version = wait->version, .timeout_ms = RETRY_MS);
+    if (consumer->awaits_grants) {
+        query = HM_MSG(announcement_query, .call = call->id, .host = node->id,
+                       .version = wait->version, .timeout_ms = RETRY_MS, .service = wait->service);
+    }
+    consumer->call = call->id;
+    call->peer = consumer->peer;
+    hm_message_encode(&call->message, &query);
+    hm_propagation_report_request(node, call);
+}
+
 static void query_version(struct hm_node *node, struct hm_change_wait *wait, size_t role,
                           const struct hm_member *member)
 {
-    struct hm_call *call = hm_calls_add(&node->calls, HM_CALL_VERSION, wait->number, wait->until);
-    HM_APPEND(wait->awaited, wait->awaited_count) =
-        (struct awaited_consumer){.role = role, .name = member->name, .call = call->id};
-    call->peer = (struct hm_peer){member->id, member->addr};
-    hm_message_encode(&call->message, &HM_MSG(version_query, .call = call->id, .host = node->id,
-                                              .version = wait->version, .timeout_ms = RETRY_MS));
-    hm_propagation_report_request(node, call);
+    struct awaited_consumer *consumer = &HM_APPEND(wait->awaited, wait->awaited_count);
+    *consumer = (struct awaited_consumer){.role = role,
+                                          .name = member->name,
+                                          .peer = {member->id, member->addr},
+                                          .awaits_grants =
+                                              wait->is_announcement && !wait->refused[0] &&
+                                              hm_member_supported_level(member) >= HM_FEATURE_3_0};
+    send_query(node, wait, consumer);
+}
+
+/* A rejected virtual host gets no grant, so the consumers are queried only for the version. */
+static void stop_awaiting_grants(struct hm_node *node, struct hm_change_wait *wait)
+{
+    HM_EACH(wait->awaited, wait->awaited_count, consumer) {
+        if (consumer->awaits_grants && !consumer->serves) {
+            hm_calls_remove(&node->calls, consumer->call);
+            consumer->awaits_grants = false;
+            send_query(node, wait, consumer);
+        }
+    }
 }
 
 static void use_members(struct hm_node *node, struct hm_change_wait *wait, size_t role,
@@ -282,7 +341,7 @@ static bool is_decided(const struct hm_node *node, const struct hm_change_wait *
 /* Records the result of the first commit that contains the change. Later commits may be retries
  * for what this commit rejected. A commit is ignored while the node is not a member, because a
  * removal or revocation also removes the node's config from the replicated state. */
-static void note_commit(const struct hm_node *node, struct hm_change_wait *wait)
+static void note_commit(struct hm_node *node, struct hm_change_wait *wait)
 {
     if (wait->committed || node->phase != HM_PHASE_MEMBER ||
         hm_version_is_newer(&wait->version, hm_local_services_committed_version(node))) {
@@ -296,6 +355,9 @@ static void note_commit(const struct hm_node *node, struct hm_change_wait *wait)
     snprintf(wait->refused, sizeof wait->refused, "%.*s", HM_TEXT(refused));
     wait->committed = true;
     wait->index = hm_local_services_committed_index(node);
+    if (refused.size) {
+        stop_awaiting_grants(node, wait);
+    }
 }
 
 /* Adds a warning if the change is not on disk, and would be lost in a restart. */

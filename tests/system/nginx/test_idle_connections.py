@@ -298,5 +298,4 @@ def test_a_service_does_not_inherit_the_connections_of_its_port(lab):
         wiki.stop_listening()  # as in a graceful shutdown
         with Backend("shop", [port]):
             announce(lab.node, "shop", port, "--vhost", f"shop.{ZONE}", "--check=none")
-            response = until("nginx has the name", lambda: (first := lab.proxy.get(f"shop.{ZONE}")) != "404" and first)
-            assert response.startswith("200 shop")
+            assert lab.proxy.get(f"shop.{ZONE}").startswith("200 shop")
