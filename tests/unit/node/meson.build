@@ -11,7 +11,7 @@ unit_tests += [
   ['listings', files('test_listings.c'), [node_cluster]],
   ['log_calls', files('test_log_calls.c'), [node_cluster]],
   ['module_node', files('test_module_node.c'), [modules]],
-  ['node', files('test_node.c'), [node_cluster]],
+  ['node', files('test_node.c', 'test_announced_sites.c'), [node_cluster]],
   ['node_connectivity', files('test_node_connectivity.c'), [node_cluster]],
   ['node_consumer', files('test_node_consumer.c', 'consumer_world.c'), [node]],
   ['node_events', files('test_node_events.c'), [node_cluster]],
