@@ -29,7 +29,6 @@ pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines, pytest.
 
 DEBS = machine.BUILD / "deb"
 RATE = 500  # questions a second
-SIZE_MAX_KIB = 10 * 1024 + 512  # docs/get-started/install.md says "about 10 MiB"
 ZONE = "home.test"
 # A second node, as the template runs it.
 HOST = """key_file: /etc/hivemind/cluster.key
@@ -148,7 +147,8 @@ def test_packages_can_be_installed_upgraded_removed_and_purged():
         install(one, "/root/hivemind.deb")
         new = {name: size for name, size in installed(one).items() if name not in before}
         print(f"{sum(new.values())} KiB are installed: {new}")
-        assert sum(new.values()) <= SIZE_MAX_KIB
+        stated_mib = re.search(r"take about (\d+) MiB", (ROOT / "docs/get-started/install.md").read_text())[1]
+        assert round(sum(new.values()) / 1024) <= int(stated_mib)
         version = one.run("dpkg-query -W -f '${Version}' hivemind").stdout
         assert version in one.run("hivemind --version").stdout, "debian/changelog has the version of another release"
         assert one.run("systemctl is-enabled hivemind").stdout == "enabled\n"
@@ -337,8 +337,7 @@ def test_a_rolling_package_upgrade_keeps_serving():
 def test_the_tarball_installs_on_a_bare_machine():
     files = list(machine.BUILD.glob("hivemind-*.tar.gz"))
     if not files:
-        print("no tarball; `./build.sh tarball` makes it")
-        return
+        pytest.skip("no tarball; `./build.sh tarball` makes it")
     with machine.Machine("bare", "10.9.0.3") as bare:
         bare.put(files[0], "/root/hivemind.tar.gz")
         bare.run("tar -C /usr/local --strip-components=1 -xzf /root/hivemind.tar.gz && systemctl daemon-reload")
