@@ -82,9 +82,12 @@ def take_packages(host):
     host.write("/etc/apt/apt.conf.d/90test", 'APT::Install-Recommends "false";\n')
 
 
-def is_answered(host, name):
-    reply = lookup((host.address, 53), name, A)
+def has_records(reply):
     return reply is not None and reply[0] == NOERROR and len(reply[1]) > 0
+
+
+def is_answered(host, name):
+    return has_records(lookup((host.address, 53), name, A))
 
 
 def fetch(host, site, port=80):
@@ -660,6 +663,7 @@ def test_nginx_container_guide_works_as_written():
         recipe.run(two)
 
 
+@pytest.mark.exclusive  # on a busy machine, a restart outlasts the timeout of a query
 def test_cluster_key_rotation_causes_no_outage():
     """DNS and nginx answer all the while, nobody is taken for dead, and the old key is worth nothing."""
     with contextlib.ExitStack() as stack:
@@ -696,8 +700,9 @@ def test_cluster_key_rotation_causes_no_outage():
         def watch():
             while not done.is_set():
                 for host in hosts:
-                    if not is_answered(host, "shop.home.arpa"):
-                        failed.append(f"{host.name}: DNS")
+                    reply = lookup((host.address, 53), "shop.home.arpa", A)
+                    if not has_records(reply):
+                        failed.append(f"{time.strftime('%T')} {host.name}: DNS returns {reply}")
                     with contextlib.suppress(OSError):
                         if fetch(host, "shop.home.arpa") != (200, "shop"):
                             failed.append(f"{host.name}: nginx")
@@ -712,7 +717,7 @@ def test_cluster_key_rotation_causes_no_outage():
                 assert not re.search("restarting|reloading", host.run(script).stdout), "a repeated round restarts nothing"
         done.set()
         thread.join()
-        assert not failed, failed
+        assert not failed, "\n".join([*failed, one.run("hivemind events").stdout])
         assert one.run(list_owners).stdout == owners
         until("the lite client uses the new key", lambda: is_answered(one, "device.host.home.arpa"))
         recipe.run(one)
