@@ -284,12 +284,12 @@ def test_a_new_server_gets_the_keys_after_a_restore_of_an_older_backup():
         until("the new server has the keys", lambda: cluster.knows(new, "office") and keys(new) == old)
         assert secrets(new)[0] not in secrets(thief)
 
-        # Its file lacks `dnssec`, as that of a machine that has joined.
-        new.stop()
-        new.file.write_text(new.file.read_text().replace(", dnssec: {}", ""))
-        until("it is back", new.start().is_healthy)
-        until("it has the state", lambda: new.facts().get("dns.complete") == "yes")
-        output = run_refused(new, "dns commit", ZONE)
+        # The file of a machine that has joined never had `dnssec`. Removing the setting from a file would disable DNSSEC.
+        joined = cluster.node("d4", "dns")
+        joined.file.write_text(joined.file.read_text().replace(", dnssec: {}", ""))
+        until("the server has joined", joined.start().is_healthy)
+        until("the server has the state and the keys", lambda: joined.facts().get("dns.complete") == "yes" and keys(joined))
+        output = run_refused(joined, "dns commit", ZONE)
         assert "would disable DNSSEC" in output, output
-        assert keys(new) == old
+        assert keys(joined) == old
         run_ok(server, "dns commit", ZONE)
