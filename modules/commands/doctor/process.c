@@ -2,7 +2,10 @@
 #include "modules/commands/doctor/checks.h"
 
 #include "core/base/release.h"
+#include "core/io/os/directory_listing.h"
+#include "core/io/os/text_file.h"
 #include "core/programs/hivemind/local_system/program.h"
+#include "core/programs/hivemind/local_system/systemd.h"
 #include "modules/commands/lib/installed_software/nginx_install.h"
 #include "modules/commands/lib/installed_software/package_manager.h"
 
@@ -183,25 +186,90 @@ void hm_check_packages(struct hm_doctor *doctor)
     }
 }
 
-void hm_check_restart(struct hm_doctor *doctor)
+enum executable_state : uint8_t { EXECUTABLE_UNKNOWN, EXECUTABLE_CURRENT, EXECUTABLE_REPLACED };
+
+static enum executable_state read_executable_state(int pid)
 {
     char path[64];
     char program[PATH_MAX] = "";
+    snprintf(path, sizeof path, "/proc/%d/exe", pid);
+    ssize_t size = readlink(path, program, sizeof program - 1);
+    if (size < 0) {
+        return EXECUTABLE_UNKNOWN;
+    }
+    bool is_replaced = size > 10 && strcmp(program + size - 10, " (deleted)") == 0;
+    return is_replaced ? EXECUTABLE_REPLACED : EXECUTABLE_CURRENT;
+}
+
+static void check_node_executable(struct hm_doctor *doctor)
+{
     const char *release = hm_doctor_status_field(doctor, "release");
     if (!doctor->pid) {
         return;
     }
-    snprintf(path, sizeof path, "/proc/%d/exe", doctor->pid);
-    ssize_t size = readlink(path, program, sizeof program - 1);
-    bool replaced = size > 10 && strcmp(program + size - 10, " (deleted)") == 0;
-    if (replaced || (release && strcmp(release, HM_VERSION) != 0)) {
+    const enum executable_state state = read_executable_state(doctor->pid);
+    if (state == EXECUTABLE_REPLACED || (release && strcmp(release, HM_VERSION) != 0)) {
         char what[96] = "an executable that has since been replaced";
         if (release && strcmp(release, HM_VERSION) != 0) {
             snprintf(what, sizeof what, "release %s, but " HM_VERSION " is installed", release);
         }
         hm_doctor_problem(doctor, "the node (pid %d) is running %s", doctor->pid, what);
         hm_doctor_fix_restart(doctor);
-    } else if (size < 0 && !release) {
+    } else if (state == EXECUTABLE_UNKNOWN && !release) {
         hm_doctor_skip(doctor, "only root can see which executable the node is running");
+    }
+}
+
+static bool is_hivemind_program(int pid)
+{
+    HM_LOCAL(hm_buf, name);
+    return hm_text_read_proc(pid, "comm", &name) &&
+           (strcmp(hm_buf_text(&name), "hivemind\n") == 0 ||
+            strcmp(hm_buf_text(&name), "hivemind-lite\n") == 0);
+}
+
+/* Returns true if `pid` is the main process of a system unit, and sets `name` to that unit. */
+static bool find_unit_of_main_process(int pid, char name[HM_UNIT_BYTES])
+{
+    HM_LOCAL(hm_buf, cgroup);
+    struct hm_unit unit = {};
+    (void)hm_text_read_proc(pid, "cgroup", &cgroup);
+    hm_port_owner_parse_unit(hm_buf_view(&cgroup), name);
+    if (*name) {
+        hm_unit_query(name, &unit);
+    }
+    return unit.pid == pid;
+}
+
+/* Checks the other units that run our programs, such as the alert unit and lite clients. */
+static void check_unit_executables(struct hm_doctor *doctor)
+{
+    HM_LISTING(processes, opendir("/proc"));
+    for (struct dirent *entry; processes && (entry = readdir(processes));) {
+        char unit[HM_UNIT_BYTES];
+        const int pid = atoi(entry->d_name);
+        if (pid <= 0 || pid == doctor->pid || !is_hivemind_program(pid)) {
+            continue;
+        }
+        const enum executable_state state = read_executable_state(pid);
+        if (state == EXECUTABLE_CURRENT || !find_unit_of_main_process(pid, unit)) {
+            continue;
+        }
+        if (state == EXECUTABLE_UNKNOWN) {
+            hm_doctor_skip(doctor, "only root can see which executable %s is running", unit);
+        } else {
+            hm_doctor_problem(doctor,
+                              "%s (pid %d) is running an executable that has since been replaced",
+                              unit, pid);
+            hm_doctor_fix(doctor, "systemctl restart %s", unit);
+        }
+    }
+}
+
+void hm_check_restart(struct hm_doctor *doctor)
+{
+    check_node_executable(doctor);
+    if (hm_systemd_runs()) {
+        check_unit_executables(doctor);
     }
 }

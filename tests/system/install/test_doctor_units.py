@@ -32,6 +32,8 @@ FAULTS = {
     "echo 'restart_grace: 20s' >> /etc/hivemind/hivemind.yaml": "reload",
     "sed -i 's/^roles: .*/roles: [control, dns, host, names]/' /etc/hivemind/hivemind.yaml": "reload",
     "cp $(command -v hivemind) /tmp/new && mv /tmp/new $(command -v hivemind)": "restart",
+    "systemd-run --unit=pager -p Type=exec -p Restart=always hivemind events --follow && cp $(command -v hivemind) /tmp/new && "
+    "mv /tmp/new $(command -v hivemind) && systemctl restart hivemind": "restart",
     "mkdir -p /etc/systemd/system/hivemind.service.d && printf '[Service]\\nLimitNOFILE=256\\n' > "
     "/etc/systemd/system/hivemind.service.d/limit.conf && systemctl daemon-reload && "
     "systemctl restart hivemind": "descriptors",

@@ -175,7 +175,8 @@ def test_packages_can_be_installed_upgraded_removed_and_purged():
         until("nginx hands on TCP", through_stream)
 
         files = [with_version(one, name) for name in names]
-        pids = "systemctl show -p MainPID hivemind hivemind@second; cat /run/nginx.pid"
+        one.run("systemd-run --unit=pager -p Type=exec hivemind events --follow --socket /run/hivemind/one.sock")
+        pids = "systemctl show -p MainPID hivemind hivemind@second pager; cat /run/nginx.pid"
         old = set(re.findall(r"\d+", one.run(pids).stdout))
         questions = Questions("10.9.0.1")
         questions.start()
@@ -184,7 +185,8 @@ def test_packages_can_be_installed_upgraded_removed_and_purged():
         print(f"upgrade: {output}")
         assert not questions.waiting and not questions.wrong, (output, questions.wrong[:3], one.journal("hivemind"))
         now = set(re.findall(r"\d+", one.run(pids).stdout))
-        assert len(now) == 3 and not old & now, ("all three run the new release", old, now)
+        assert len(now - {"0"}) == 4 and not old & now, ("all four run the new release", old, now)
+        one.run("systemctl stop pager")
         until("the new nginx hands on TCP", through_stream)
         one.run(f"rm {stream}")
 
