@@ -25,6 +25,7 @@ struct hm_confirmed_change {
     struct hm_name service; /* in lower case */
     struct hm_buf value;    /* empty: the record is deleted */
     struct hm_buf previous; /* the value that the change replaces; empty: none */
+    bool is_previous_kept;  /* nginx has kept `previous` since a restore, and the record differs */
     hm_ms until;
     uint64_t write;                /* the pending write; 0: the record is committed */
     uint64_t index;                /* of the commit */

@@ -91,7 +91,8 @@ const struct hm_http_route hm_http_put_split = {
     .subject = "name",
     .help = "divide the requests of a service among the instances with these tags, as `hivemind "
             "split` does. Send the request to a control node. `previous` has the shares that undo "
-            "the change, with `force` if `undo_needs_force` is true. The status is 202 if the "
+            "the change, with `force` if `undo_needs_force` is true. `previous_kept` is true "
+            "if those shares differ from a restored backup. The status is 202 if the "
             "change is committed, but the nginx nodes in "
             "`missing` have not applied it. `total` counts the nginx nodes, except those in "
             "`failed`, which the cluster has removed. `mixed_protocols` is true if nginx now uses "

@@ -116,7 +116,10 @@ static int print_report(struct hm_cli *cli, const char *service, const struct hm
                  service, split->count ? "is split " : "has no split", hm_buf_text(&shares),
                  total - (long long)json_array_size(missing), total);
     if (json_equal(json_object_get(report, "previous"), json_object_get(report, "shares"))) {
-        hm_cli_print(cli, "  this command changed nothing");
+        bool was_kept = json_is_true(json_object_get(report, "previous_kept"));
+        hm_cli_print(cli, was_kept ? "  this command replaced the restored setting with the "
+                                     "setting that nginx had kept"
+                                   : "  this command changed nothing");
         json_object_set_new(report, "undo", json_null());
     } else {
         hm_cli_print(cli, "  to undo: %s", hm_buf_text(&undo));

@@ -231,13 +231,11 @@ static void read_previous(const struct hm_module_ctx *ctx, struct hm_confirmed_c
     const struct hm_records *records = hm_module_records(ctx);
     const struct hm_bytes service = hm_name_bytes(&change->service);
     hm_kept_reports_merge(&kept, records, nullptr);
-    const struct hm_record *record = hm_records_of(&kept.rules.records, HM_SCOPE_SPLITS, service);
-    if (!record) {
-        record = hm_records_of(records, HM_SCOPE_SPLITS, service);
-    }
-    if (record) {
-        hm_buf_set(&change->previous, record->value);
-    }
+    const struct hm_record *in_nginx = hm_records_of(&kept.rules.records, HM_SCOPE_SPLITS, service);
+    const struct hm_record *record = hm_records_of(records, HM_SCOPE_SPLITS, service);
+    const struct hm_bytes committed = record ? record->value : (struct hm_bytes){};
+    change->is_previous_kept = in_nginx && !hm_bytes_equal(in_nginx->value, committed);
+    hm_buf_set(&change->previous, in_nginx ? in_nginx->value : committed);
 }
 
 /* Parses and validates a request. Returns an error status after appending the reason to `why`. */
@@ -292,6 +290,9 @@ static void describe_change(const struct hm_module_ctx *ctx,
     (void)hm_split_read(hm_buf_view(&committed->previous), &change.previous, nullptr);
     json_object_set_new(report, "shares", list_shares(&change.split));
     json_object_set_new(report, "previous", list_shares(&change.previous));
+    if (committed->is_previous_kept) {
+        json_object_set_new(report, "previous_kept", json_true());
+    }
     describe_effect(ctx, &change, report);
     bool is_mixed = hm_setting_review_mixes_protocols(ctx, &change.service, &change.split);
     json_object_set_new(report, "mixed_protocols", json_boolean(is_mixed));

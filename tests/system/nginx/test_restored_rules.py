@@ -174,10 +174,12 @@ def test_a_deployment_waits_for_the_decision_and_the_advice_keeps_renamed_sites(
             if command == "site apply FILE":
                 apply(control, CLOSED_SHOP, *renamed)
             else:
-                run_ok(control, command)
+                done = control.cli(command)
+                assert done.returncode == 0 and "changed nothing" not in done.stdout, done
             assert {response[:3] for response in responses(proxies, crm)} == {"308"}, command
             assert responses(proxies, crm2) == {"200 crm /"} and responses(proxies, docs) == {"200 docs /"}, command
         assert not find_problem(control)
+        assert "changed nothing" in control.cli("split cart v1=100").stdout
         run_ok(first, "drain crm")
         refused = first.cli("drain cart")
         assert refused.returncode == 1 and "previews, use --force" in refused.stderr, refused
