@@ -58,8 +58,8 @@ static void print_resumption(struct hm_cli *cli, const char *service, const json
         hm_cli_print(cli, "  this command changed nothing. To list the pauses: hivemind pause");
     } else if (!json_is_true(json_object_get(report, "available"))) {
         hm_cli_print(cli,
-                     "  warning: the service is unavailable, so clients now get status 502. Run "
-                     "`hivemind services %s`",
+                     "  warning: the service is unavailable, so any site or route that uses it now "
+                     "returns status 502. Run `hivemind services %s`",
                      service);
     }
 }

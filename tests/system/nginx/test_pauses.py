@@ -97,7 +97,7 @@ def check_absent_service(sites):
     assert list_problems(sites) == {("service_paused", "warning")}
     summary = sites.request_api("GET", "/ui/summary", OTHER_TOKEN)[1]
     assert (summary["headline"], summary["paused"], summary["services"]) == ("service shop is paused", ["shop"], {"shop": "warning"})
-    assert "clients now get status 502" in run(sites, "resume", "shop")
+    assert "any site or route that uses it now returns status 502" in run(sites, "resume", "shop")
     until("the outage is reported", lambda: ("service_down", "critical") in list_problems(sites))
 
 

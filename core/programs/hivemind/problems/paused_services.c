@@ -41,16 +41,16 @@ void hm_paused_services_report(json_t *pauses, struct hm_problem_list *list)
             hm_problem_list_add(list, HM_PROBLEM_PAUSE_OVERDUE, service,
                                 "service %s is still paused after the planned end", service);
             hm_problem_set_detail(list,
-                                  "the planned end was %s, and clients still get status 503. "
-                                  "Resume the service, or repeat `hivemind pause` to extend the "
-                                  "pause",
+                                  "the planned end was %s, and any site or route that uses the "
+                                  "service still returns status 503. Resume the service, or "
+                                  "repeat `hivemind pause` to extend the pause",
                                   end);
         } else {
             hm_problem_list_add(list, HM_PROBLEM_SERVICE_PAUSED, service, "service %s is paused",
                                 service);
             hm_problem_set_detail(list,
-                                  "clients get status 503, and an outage of the service sends no "
-                                  "alert. The planned end is %s",
+                                  "any site or route that uses the service returns status 503, and "
+                                  "an outage sends no alert. The planned end is %s",
                                   end);
         }
         hm_problem_set_command(list, nullptr, "hivemind resume %s", service);
