@@ -2,6 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "core/base/words.h"
+#include "core/service/files_tag.h"
 #include "core/service/relay_tag.h"
 #include "core/service/ttl_tag.h"
 
@@ -55,6 +56,11 @@ bool hm_service_has_unreplicated_check(const struct hm_service *service)
            (has_explicit_check && !hm_service_has_tag_check(service));
 }
 
+static bool is_set_by_files(const char *tag)
+{
+    return strcmp(tag, HM_FILES_TAG) == 0 || strcmp(tag, HM_CHECK_TAG HM_BLOCK_READY_PATH) == 0;
+}
+
 void hm_service_write_announce_command(const struct hm_service *service, struct hm_buf *out)
 {
     char text[HM_TAG_BYTES_MAX + 1];
@@ -78,15 +84,20 @@ void hm_service_write_announce_command(const struct hm_service *service, struct 
     if (ttl_s) {
         hm_buf_printf(out, " --ttl=%us", ttl_s);
     }
+    const bool has_files = hm_tags_have_files(plain.tags, plain.tags_count);
     /* A check stays a tag, because --check would treat a program's path as a command. */
     for (uint32_t at = 0; hm_tags_next(plain.tags, plain.tags_count, &at, text);) {
         if (strncmp(text, HM_RELAY_TAG, strlen(HM_RELAY_TAG)) == 0) {
             hm_buf_append_text(out, " --to=");
             hm_text_put_word(out, text + strlen(HM_RELAY_TAG));
-        } else if (!hm_lost_check_is_marker(text)) {
+        } else if (!hm_lost_check_is_marker(text) && !(has_files && is_set_by_files(text))) {
             hm_buf_append_text(out, " --tag=");
             hm_text_put_word(out, text);
         }
+    }
+    if (has_files) { /* only the machine's nginx block has the directory and --spa */
+        hm_buf_append_text(out, " --files DIR  # replace DIR with the directory, and add --spa for "
+                                "a single-page application");
     }
     hm_utf8_make_plain(out->data + start, out->size - start);
 }

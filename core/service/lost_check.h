@@ -20,6 +20,7 @@ bool hm_service_has_lost_check(const struct hm_service *service);
 bool hm_service_has_unreplicated_check(const struct hm_service *service);
 
 /* Appends the `hivemind announce` command for a service of a host config, without a newline. An
- * unreplicated check becomes `--check CHECK`, which the operator must complete. All values are
- * quoted for the shell, because root runs the command and another host wrote the service. */
+ * unreplicated check becomes `--check CHECK`, and a directory becomes `--files DIR` with a shell
+ * comment. The operator must complete both. All values are quoted for the shell, because root runs
+ * the command and another host wrote the service. */
 void hm_service_write_announce_command(const struct hm_service *service, struct hm_buf *out);

@@ -137,6 +137,19 @@ def test_the_checks_test_the_target(machine):
     assert "relay to [::1]:3010, " in machine.call_api("GET", "/ui/services")[1]
 
 
+def test_like_prints_the_options_of_blocks(machine):
+    directory = machine.create("manual", {"index.html": "manual"})
+    machine.publish("manual", 3081, directory, "--spa", "--tag", "blue")
+    line = next(line for line in machine.run("token", "create", "--like", "c1").stderr.splitlines() if "announce manual" in line)
+    command, _, comment = line.partition("#")
+    assert command.split() == "hivemind announce manual 3081 --vhost=manual.corp.internal --tag=blue --files DIR".split() and "--spa" in comment
+    machine.run("withdraw", "manual")
+    assert "use --files" in machine.run("announce", "manual", 3081, "--tag", "hivemind.files", code=2).stderr
+    machine.run(*command.split()[1:-1], directory, "--wait-healthy=20s")
+    assert machine.request("manual", "/")[2] == b"manual"
+    machine.run("withdraw", "manual")
+
+
 def test_only_the_option_sets_the_target(machine):
     to = "--to", "127.0.0.1:3020"
     for arguments, advice in ((["--tag", "hivemind.to=127.0.0.1:3020"], "use --to"), ([*to, "--label"], "container label"),

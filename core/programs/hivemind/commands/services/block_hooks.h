@@ -4,11 +4,9 @@
 #pragma once
 
 #include "core/programs/hivemind/framework/cli.h"
+#include "core/service/files_tag.h"
 
 #define HM_BLOCK_MODULE "nginx"
-
-/* The path of the health check of `--files`. */
-#define HM_BLOCK_READY_PATH "/.hivemind/ready"
 
 enum hm_block_kind : uint8_t {
     HM_BLOCK_NONE, /* an ordinary instance, which must not use the port of a block */

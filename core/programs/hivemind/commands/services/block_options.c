@@ -123,6 +123,10 @@ void hm_block_options_read(const struct hm_invocation *invocation, struct argp_s
         argp_error(state,
                    "--tag cannot set " HM_RELAY_TAG ": use --to, which also creates the relay");
     }
+    if (hm_tags_have_files(announce->tags, announce->tags_count)) {
+        argp_error(state, "--tag cannot set " HM_FILES_TAG
+                          ": use --files, which also makes nginx serve the directory");
+    }
     if (hm_invocation_option(invocation, HM_KEY_TO)) {
         read_relay(invocation, state, announce, out);
     } else if (hm_invocation_option(invocation, HM_KEY_FILES)) {
