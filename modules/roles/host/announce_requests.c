@@ -469,6 +469,7 @@ static enum hm_status reply_with_checks(struct hm_host *host, const struct hm_ho
 {
     const struct hm_change_instance intended = {.service = request->message->checks_query.service};
     struct hm_check_state states[STATES_MAX];
+    HM_LOCAL(hm_arena, arena);
     struct hm_message reply = HM_MSG(checks_reply, .checks = states);
     uint32_t *count = &reply.checks_reply.checks_count;
     for (size_t i = 0; i < host->settings.services.count && *count < STATES_MAX; i++) {
@@ -488,6 +489,12 @@ static enum hm_status reply_with_checks(struct hm_host *host, const struct hm_ho
                 own->service.name, own->service.port,
                 hm_bytes_of_text("a container of another service has taken the port. Withdraw "
                                  "this service, or announce it again")};
+        }
+        HM_LOCAL(hm_buf, closed);
+        if (*count < STATES_MAX && hm_host_service_describe_closed_ports(own, &closed)) {
+            states[(*count)++] = (struct hm_check_state){
+                own->service.name, own->service.port, hm_arena_copy(&arena, hm_buf_view(&closed))};
+            continue;
         }
         const struct hm_check *check = own->check;
         for (; check && *count < STATES_MAX; check = hm_check_next(check)) {

@@ -57,7 +57,8 @@ static bool is_result_pending(const struct hm_host_service *instance)
 {
     /* After the report, `announce` sends HM_LOST_PORT_REQUEST. */
     return instance->history.comparison == HM_PORT_COMPARISON_RUNNING ||
-           (!instance->service.draining && hm_check_is_result_pending(instance->check));
+           (!instance->service.draining && (hm_check_is_result_pending(instance->check) ||
+                                            hm_check_is_result_pending(instance->relay_check)));
 }
 
 static bool awaits_connection(const struct hm_host_service *instance)
@@ -68,7 +69,7 @@ static bool awaits_connection(const struct hm_host_service *instance)
 static bool is_unready(const struct hm_host_service *instance)
 {
     return instance->service.draining || instance->history.is_displaced ||
-           hm_check_find_not_passing(instance->check);
+           hm_check_is_closed(instance->relay_check) || hm_check_find_not_passing(instance->check);
 }
 
 static void describe_unready(const struct hm_host *host, const struct hm_host_service *instance,
@@ -90,6 +91,11 @@ static void describe_unready(const struct hm_host *host, const struct hm_host_se
     if (instance->history.is_displaced) {
         hm_buf_printf(out, "%s receives no requests, because a container has taken port %u",
                       service->name.text, service->port);
+        return;
+    }
+    if (hm_check_is_closed(instance->relay_check)) {
+        hm_buf_printf(out, "%s receives no requests, because ", service->name.text);
+        (void)hm_host_service_describe_closed_ports(instance, out);
         return;
     }
     const char *failure = hm_check_failure_reason(hm_check_find_not_passing(instance->check));
@@ -195,6 +201,7 @@ void hm_host_report_after_checks(struct hm_host *host, const struct hm_host_requ
     HM_EACH(host->settings.services.items, host->settings.services.count, instance) {
         if (hm_host_is_selected(host, *instance, selector)) {
             hm_check_request_result((*instance)->check, timeout_ms);
+            hm_check_request_result((*instance)->relay_check, timeout_ms);
         }
     }
     if (!try_to_finish(host, &wait)) {

@@ -84,8 +84,8 @@ static struct hm_service describe_service(const struct hm_host *host,
     struct hm_service service = own->service;
     service.health = own->check ? (uint8_t)hm_check_health(own->check) : HM_HEALTH_UNKNOWN;
     /* A service without an explicit check gets traffic immediately, until its port closes. */
-    if (hm_check_is_closed(own->check) || own->history.is_displaced ||
-        hm_host_is_crash_remnant(own)) {
+    if (hm_check_is_closed(own->check) || hm_check_is_closed(own->relay_check) ||
+        own->history.is_displaced || hm_host_is_crash_remnant(own)) {
         service.checked = true;
         service.health = HM_HEALTH_CLOSED;
     }
@@ -240,6 +240,19 @@ struct hm_application hm_host_application(const struct hm_host *host,
     return hm_tags_application(service->tags, service->tags_count, &announced);
 }
 
+/* Returns a new port check of the service's relay, or nullptr if the service has no relay. */
+static struct hm_check *create_relay_check(struct hm_host *host, const struct hm_service *service,
+                                           enum hm_health health)
+{
+    const struct hm_addr target = hm_tags_relay_target(service->tags, service->tags_count);
+    if (hm_addr_is_none(&target)) {
+        return nullptr;
+    }
+    const struct hm_addr addr = hm_host_addr(host, service);
+    const struct hm_check_plan plan = hm_check_plan_default();
+    return hm_check_new(&host->checks, &plan, &service->name, &addr, health);
+}
+
 static void start_check(struct hm_host *host, struct hm_host_service *service,
                         enum hm_health health)
 {
@@ -278,6 +291,9 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
         struct hm_host_service *own = host->settings.services.items[i];
         own->service.draining = hm_host_is_drained(host, own);
         start_check(host, own, HM_HEALTH_UNKNOWN);
+        /* A relay was open when it was announced, so it counts as closed until the tick below. */
+        own->relay_check = create_relay_check(host, &own->service, HM_HEALTH_UNKNOWN);
+        hm_check_assume_health(own->relay_check, HM_HEALTH_FAILING);
     }
     warn_of_addresses(host);
     hm_host_load_check_states(host);
@@ -301,6 +317,10 @@ void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
         }
         after->crash = before->crash;
     }
+    /* `announce` opens a relay before it announces the instance. */
+    const bool is_relay_closed = before && hm_check_is_closed(before->relay_check);
+    after->relay_check = create_relay_check(
+        host, &after->service, is_relay_closed ? HM_HEALTH_FAILING : HM_HEALTH_PASSING);
     /* After `undrain`, only a pass releases the instance, even if its check is replaced. */
     bool is_held = before && hm_check_waits(before->check);
     if (before && hm_service_has_lost_check(&before->service)) {
@@ -339,6 +359,7 @@ static void carry_announcements(struct hm_host *host, struct hm_host_services *b
             hm_host_carry_over(host, &was, own); /* the host's address may have changed */
             own->service.draining = was.service.draining;
             hm_check_free(was.check);
+            hm_check_free(was.relay_check);
             hm_host_services_take(before, own);
             (void)hm_host_restore_announcement(host, own);
         }

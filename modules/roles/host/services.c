@@ -83,12 +83,29 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service,
 void hm_host_service_free(struct hm_host_service *service)
 {
     hm_check_free(service->check);
+    hm_check_free(service->relay_check);
     HM_FREE_ALL(service->service.vhosts, service->service.vhosts_count, one,
                 hm_bytes_free(one->name));
     hm_free(service->service.tags);
     hm_check_plan_fini(&service->plan);
     hm_free(service->config_origin);
     hm_free(service);
+}
+
+bool hm_host_service_describe_closed_ports(const struct hm_host_service *service,
+                                           struct hm_buf *out)
+{
+    const struct hm_service *own = &service->service;
+    const bool lacks_nginx = hm_check_is_closed(service->relay_check);
+    const bool lacks_application = service->relay_check && hm_check_is_closed(service->check);
+    if (lacks_nginx) {
+        hm_buf_printf(out, "nginx does not listen on the relay's port %u", own->port);
+    }
+    if (lacks_application) {
+        hm_buf_printf(out, "%sthe application does not listen on %s", lacks_nginx ? ", and " : "",
+                      hm_tags_relay_text(own->tags, own->tags_count));
+    }
+    return lacks_nginx || lacks_application;
 }
 
 void hm_host_services_add(struct hm_host_services *services, struct hm_host_service *service)

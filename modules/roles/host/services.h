@@ -25,6 +25,9 @@ struct hm_host_service {
     struct hm_check_plan plan; /* the health check's settings; owns its strings */
     struct hm_check *check;    /* NULL: the service has no check, or the check has not been
                                   started */
+    /* The port check of a relay; nullptr: none. It is separate from `check`, because the port
+     * history and the saved health describe only the application. */
+    struct hm_check *relay_check;
     uint16_t application_port; /* of the target of a relay, or else of the service */
     struct hm_port_history history;
     enum hm_container_crash crash;
@@ -43,6 +46,10 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service,
                                             const char *config_origin,
                                             const struct hm_check_plan *plan);
 void hm_host_service_free(struct hm_host_service *service);
+/* Appends which listeners of an instance with a relay are missing. Returns false if none is
+ * missing, or if the instance has no relay. */
+bool hm_host_service_describe_closed_ports(const struct hm_host_service *service,
+                                           struct hm_buf *out);
 
 /* Adds `service` and takes ownership of it. */
 void hm_host_services_add(struct hm_host_services *services, struct hm_host_service *service);

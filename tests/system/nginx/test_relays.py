@@ -137,6 +137,39 @@ def test_the_checks_test_the_target(machine):
     assert "relay to [::1]:3010, " in machine.call_api("GET", "/ui/services")[1]
 
 
+def test_an_instance_is_closed_while_either_port_is_closed(machine):
+    def await_condition(condition):
+        until(f"the instance is {condition}", lambda: [one["condition"] for one in machine.node.poll_json("services", "board") or []] == [condition])
+
+    def assert_reason(present, absent):
+        for arguments in ["services"], ["services", "board"]:
+            row = next(line for line in machine.run(*arguments).stdout.splitlines() if line.startswith("board"))
+            assert present in row and absent not in row, row
+
+    lacks_nginx, lacks_application = "nginx does not listen on the relay's port 3071", "the application does not listen on 127.0.0.1:3070"
+    with run_application(3070):
+        machine.run("announce", "board", 3071, "--to", "127.0.0.1:3070", "--check", "/200", "--wait-healthy=20s")
+        machine.proxy.stop()
+        try:
+            await_condition("closed")
+            assert_reason(lacks_nginx, lacks_application)
+            assert "start board" not in machine.run("doctor", code=None).stdout
+            assert lacks_nginx in machine.run("undrain", "board", "--wait-healthy=2s", code=1).stderr
+            machine.node.kill()  # as at a boot, the node starts before nginx
+            machine.node.start()
+            until("the node is ready", machine.node.is_healthy)
+            await_condition("closed")
+            assert_reason(lacks_nginx, lacks_application)
+        finally:
+            machine.proxy.__enter__()
+        await_condition("healthy")
+        machine.run("announce", "second", 3070)  # the application has not lost its port
+        machine.run("withdraw", "second")
+    await_condition("closed")
+    assert_reason(lacks_application, lacks_nginx)
+    machine.run("withdraw", "board")
+
+
 def test_like_prints_the_options_of_blocks(machine):
     directory = machine.create("manual", {"index.html": "manual"})
     machine.publish("manual", 3081, directory, "--spa", "--tag", "blue")

@@ -43,8 +43,7 @@ const struct hm_conf_schema hm_check_schema = {
     check_keys, HM_COUNT(check_keys),
     "Health check of the service. The instance receives traffic once the check has passed."};
 
-/* Returns the default check, which fails if a port that was open has closed. */
-static struct hm_check_plan default_plan(void)
+struct hm_check_plan hm_check_plan_default(void)
 {
     /* Fail after 1.05 to 1.4 s: long enough for an application to restart, and short enough for
      * DNS and nginx to remove the instance within 2 s. */
@@ -90,7 +89,7 @@ static struct hm_check_plan plan_of_tag(const struct hm_check_tag *tag, const ch
 
 struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, const char *host)
 {
-    struct hm_check_plan plan = default_plan();
+    struct hm_check_plan plan = hm_check_plan_default();
     struct hm_check_plan *last = NULL;
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(service->tags, service->tags_count, &at, tag);) {
@@ -119,7 +118,7 @@ struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, con
     if (last && plan.every_ms == HM_CHECK_REPORTED_ONCE && !plan.next && hm_addr_is_none(&own)) {
         /* The reporter may disappear, so also check the port. */
         plan.next = hm_alloc(1, sizeof *plan.next);
-        *plan.next = default_plan();
+        *plan.next = hm_check_plan_default();
     }
     return plan;
 }
@@ -131,10 +130,10 @@ void hm_check_plan_add_port_check(struct hm_check_plan *plan)
     }
     if (plan->every_ms == 0) {
         hm_check_plan_fini(plan);
-        *plan = default_plan();
+        *plan = hm_check_plan_default();
     } else if (!plan->listens) {
         plan->next = hm_alloc(1, sizeof *plan->next);
-        *plan->next = default_plan();
+        *plan->next = hm_check_plan_default();
     }
 }
 
@@ -147,7 +146,7 @@ void hm_check_plan_read(const struct hm_conf_node *service, struct hm_check_plan
                         struct hm_conf_errors *errors)
 {
     if (!hm_conf_is_set(service, "check")) {
-        *out = default_plan();
+        *out = hm_check_plan_default();
         return;
     }
     const struct hm_conf_node *check = hm_conf_get(service, "check");

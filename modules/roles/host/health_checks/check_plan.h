@@ -39,6 +39,8 @@ void hm_check_plan_read(const struct hm_conf_node *service, struct hm_check_plan
 /* Builds the plan of an announced service from its tags (core/service/check_tag.h). `host` is the
  * HTTP Host header, or NULL. Free the plan with hm_check_plan_fini. */
 struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, const char *host);
+/* Returns the default check, which fails if a port that was open has closed. It owns nothing. */
+struct hm_check_plan hm_check_plan_default(void);
 /* Adds the default check, of the port, unless the plan already runs that check. */
 void hm_check_plan_add_port_check(struct hm_check_plan *plan);
 /* Returns a deep copy of a plan. Free it with hm_check_plan_fini. */

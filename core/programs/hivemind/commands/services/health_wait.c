@@ -70,7 +70,10 @@ static bool are_instances_ready(struct hm_client *client, const struct hm_change
         struct hm_bytes cause = unready->passing
                                     ? hm_bytes_of_text(hm_condition_text(HM_CONDITION_CLOSED))
                                     : unready->reason;
-        const struct hm_addr addr = find_application(unready);
+        HM_LOCAL(hm_buf, ignored);
+        const bool lacks_listener =
+            unready->condition == HM_CONDITION_CLOSED && !hm_port_is_open(&unready->addr, &ignored);
+        const struct hm_addr addr = lacks_listener ? unready->addr : find_application(unready);
         hm_buf_clear(reason);
         hm_buf_printf(reason, "%s at %s: %.*s", unready->service.text, HM_ADDR_TEXT(&addr),
                       HM_TEXT(cause));

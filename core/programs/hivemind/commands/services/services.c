@@ -3,30 +3,32 @@
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/service/availability.h"
 #include "core/service/managed_check.h"
+#include "core/service/relay_tag.h"
 
 #include <stdio.h>
 
 #define HOSTS_MAX 16u /* maximum number of queries about failing checks */
 #define CHECKS_MS 1500u
 
-/* The catalog shows only a closed port. The host knows what has happened to a managed instance. */
-static bool is_managed_and_closed(const struct hm_instance_view *instance)
+/* The catalog shows only a closed port. The host knows what has happened to a managed instance,
+ * and which port of an instance with a relay is closed. */
+static bool needs_explanation(const struct hm_instance_view *instance)
 {
     return instance->condition == HM_CONDITION_CLOSED &&
-           hm_tags_have_managed_check(instance->tags, instance->tags_count);
+           (hm_tags_have_managed_check(instance->tags, instance->tags_count) ||
+            *hm_tags_relay_text(instance->tags, instance->tags_count));
 }
 
-/* Appends the check's result to the reason of each failing instance, or only of each closed
- * managed instance. Unreachable hosts are skipped. */
+/* Appends the check's result to the reason of each failing instance, or only of each instance that
+ * needs an explanation. Unreachable hosts are skipped. */
 static void append_check_results(struct hm_client *client, struct hm_instances_reply *services,
-                                 bool only_managed)
+                                 bool is_brief)
 {
     struct hm_message reply = {.kind = HM_MSG_answer};
     unsigned requested = 0;
     for (uint32_t i = 0; i < services->instances_count && reply.kind != HM_MSG_NONE; i++) {
         struct hm_instance_view *instance = &services->instances[i];
-        if (instance->health == HM_HEALTH_PASSING ||
-            (only_managed && !is_managed_and_closed(instance)) ||
+        if (instance->health == HM_HEALTH_PASSING || (is_brief && !needs_explanation(instance)) ||
             (instance->served && instance->health == HM_HEALTH_UNKNOWN) ||
             requested++ == HOSTS_MAX) {
             continue;
