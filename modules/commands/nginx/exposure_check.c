@@ -178,7 +178,7 @@ void hm_check_exposed_backends(struct hm_doctor *doctor)
     struct hm_message own, sites;
     size_t examined = 0;
     HM_FILTER(links, link_count, link, !hm_networks_is_private(&link->addr));
-    if (link_count == 0 || !host ||
+    if (link_count == 0 || !host || doctor->lacks_catalog ||
         !hm_doctor_query(doctor, &HM_MSG(instances_page_query, .host = hm_name_of(host)),
                          HM_MSG_instances_reply, &own) ||
         own.instances_reply.instances_count == 0 ||

@@ -101,9 +101,13 @@ struct hm_doctor {
     struct hm_control_reply control;
     bool has_control;       /* `control` is set */
     unsigned timeout_count; /* requests to which the node got no response */
+    /* The roles that did not respond while the node had no control plane. */
+    struct hm_name unreachable_roles[4];
+    size_t unreachable_role_count;
     struct hm_paths paths;
     /* The instances of this node, if it is a host. */
     struct hm_instances_reply services;
+    bool lacks_catalog; /* the query for `services` has failed, so other listings would too */
 
     const char *nginx_fault; /* why nginx rejects its configuration; NULL: valid, or not tested */
     struct hm_neighbor neighbors[HM_NEIGHBORS_MAX];

@@ -285,15 +285,36 @@ struct hm_addr hm_doctor_address(struct hm_doctor *doctor)
     return addr;
 }
 
+/* Many checks query the same role, and each timeout would delay the report. */
+static bool is_role_unreachable(const struct hm_doctor *doctor, const struct hm_message *request)
+{
+    return request->kind == HM_MSG_role_call &&
+           HM_FIND(doctor->unreachable_roles, doctor->unreachable_role_count, role,
+                   hm_name_equal(role, &request->role_call.role));
+}
+
+static void record_timeout(struct hm_doctor *doctor, const struct hm_message *request)
+{
+    doctor->timeout_count++;
+    if (request->kind == HM_MSG_role_call && !doctor->has_control &&
+        doctor->unreachable_role_count < HM_COUNT(doctor->unreachable_roles)) {
+        doctor->unreachable_roles[doctor->unreachable_role_count++] = request->role_call.role;
+    }
+}
+
 bool hm_doctor_query(struct hm_doctor *doctor, const struct hm_message *request,
                      enum hm_message_kind want, struct hm_message *reply)
 {
+    if (is_role_unreachable(doctor, request)) {
+        *reply = HM_MSG(answer, .status = HM_UNREACHABLE);
+        return false;
+    }
     hm_ms wait = (hm_ms)doctor->options->timeout_ms + 1500;
     for (int tries = 0; tries < BUSY_TRIES && doctor->answers; tries++) {
         const enum hm_status status =
             hm_control_request(&doctor->client, request, wait, want, &doctor->arena, reply);
         if (reply->kind == HM_MSG_answer && reply->answer.status == HM_UNREACHABLE) {
-            doctor->timeout_count++;
+            record_timeout(doctor, request);
         }
         if (status == HM_OK) {
             return true;
@@ -378,8 +399,11 @@ void hm_doctor_query_services(struct hm_doctor *doctor)
     struct hm_message reply;
     struct hm_message query = HM_MSG(instances_page_query);
     const char *host = hm_doctor_status_field(doctor, "name");
-    if (host && hm_name_set(&query.instances_page_query.host, host, strlen(host)) &&
-        hm_doctor_query(doctor, &query, HM_MSG_instances_reply, &reply)) {
+    if (!host || !hm_name_set(&query.instances_page_query.host, host, strlen(host))) {
+        return;
+    }
+    doctor->lacks_catalog = !hm_doctor_query(doctor, &query, HM_MSG_instances_reply, &reply);
+    if (!doctor->lacks_catalog) {
         doctor->services = reply.instances_reply;
     }
 }

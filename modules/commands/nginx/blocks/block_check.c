@@ -32,7 +32,7 @@ static void note_shared_directories(struct hm_doctor *doctor, const struct hm_na
 void hm_check_nginx_blocks(struct hm_doctor *doctor)
 {
     struct hm_message reply;
-    if (!hm_doctor_has_role(doctor, "host") ||
+    if (!hm_doctor_has_role(doctor, "host") || doctor->lacks_catalog ||
         !hm_doctor_query(doctor, &HM_MSG(own_instances_query), HM_MSG_instances_reply, &reply) ||
         reply.instances_reply.status != HM_OK) {
         return;
