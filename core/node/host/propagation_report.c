@@ -348,7 +348,7 @@ static void note_commit(struct hm_node *node, struct hm_change_wait *wait)
         return;
     }
     HM_LOCAL(hm_arena, arena);
-    struct hm_bytes refused = {0};
+    struct hm_bytes refused = hm_bytes_of_text("");
     if (wait->is_announcement) {
         refused = hm_local_services_refusal(node, &wait->service, &arena);
     }
