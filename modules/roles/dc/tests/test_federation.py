@@ -183,7 +183,7 @@ def test_a_site_fails_over_although_its_service_is_healthy():
             until("it is a GIP", lambda dc=dc: dc.dc("gip", "add", "shop.example", "--service", "web").returncode == 0)
         assert ber.node().cli("announce", "web", "81", "--vhost", "beta.example", "--tag", "v2").returncode == 0
         expect_answer(ber)
-        assert ber.node().cli("split", "web", "v2=100").returncode == 0
+        assert ber.node().cli("split", "web", "v2=100", "--force").returncode == 0
         expect_answer(sto)
         until("the offer is withdrawn", lambda: "_ber.shop" not in sto.node().cli("dns list", "example").stdout)
         assert ber.node().cli("split", "web", "--clear").returncode == 0
