@@ -57,8 +57,8 @@ def test_stored_data_gives_the_recorded_answers(release, scenario):
 
 @pytest.mark.quick
 def test_no_fixture_is_missing():
-    required = {(release, name) for release in RELEASES_2 for name in ("journal", "snapshot", "backup", "saved_table")}
-    assert {*required, ("2.0.0", "held_backup")} <= set(list_scenarios())
+    required = {(release, name) for release in (*RELEASES_2, "3.0.0") for name in ("journal", "snapshot", "backup", "saved_table")}
+    assert {*required, ("2.0.0", "held_backup"), ("3.0.0", "kept_rules"), ("3.0.0", "saved_kept_rules")} <= set(list_scenarios())
 
 
 @pytest.mark.quick
