@@ -22,6 +22,7 @@ pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module", "mounts"), py
 
 HOST, MIB = "files.corp.internal", 1 << 20
 DISK_MIB, RESERVE_MIB = 32, 8
+STEPS = 4  # for each MiB of a download; near the limit of a file, the application advances by less than 1 MiB
 PAGE = "".join(f"<tr><td class=id>{i}</td><td>customer {i * i % 499}</td><td>{i * 37 % 900}.00</td></tr>\n" for i in range(5000)).encode()
 LOCATIONS = """
 gzip on; add_header Reason $hivemind_reason always;
@@ -61,8 +62,10 @@ class Application(http.server.BaseHTTPRequestHandler):
         self.send({"Transfer-Encoding": "chunked"} if framing == "chunked" else {"Content-Length": int(count) * MIB})
         for number in range(int(count)):
             part = bytes([number % 256]) * MIB
-            self.wfile.write(b"100000\r\n%s\r\n" % part if framing == "chunked" else part)
-            self.sent[self.path] = number + 1
+            part = b"100000\r\n%s\r\n" % part if framing == "chunked" else part
+            for step in range(STEPS):
+                self.wfile.write(part[len(part) * step // STEPS:len(part) * (step + 1) // STEPS])
+                self.sent[self.path] = number + (step + 1) / STEPS
         self.wfile.write(b"0\r\n\r\n" if framing == "chunked" else b"")
 
     def log_message(self, *args):
@@ -185,7 +188,7 @@ def test_the_application_makes_progress_whenever_the_client_does(proxy, path, ro
     with request(proxy, path) as response:
         until("the application leads", lambda: Application.sent.get(path, 0) >= room_mib // 2 - 1)
         for first in range(0, 48, 4):
-            wanted = min(Application.sent.get(path, 0) + 1, 48)
+            wanted = min(Application.sent.get(path, 0) + 1 / STEPS, 48)
             read_parts(response, range(first, first + 4))
             until(f"the application has sent {wanted} MiB", lambda wanted=wanted: Application.sent.get(path, 0) >= wanted)
             assert count_free_mib(proxy) >= DISK_MIB - room_mib - 1
