@@ -206,7 +206,7 @@ static struct hm_option_error find_options_error(const struct hm_site_declaratio
     }
     if (!error.message && hm_site_options_measure_new_keys(options) > NEW_KEYS_BYTES_MAX) {
         error = (struct hm_option_error){"the lists of a site are limited to 7,000 bytes",
-                                         hm_site_find_newest_key(site) - hm_site_keys};
+                                         hm_site_key_number(hm_site_find_newest_key(site))};
     }
     return error;
 }

@@ -70,6 +70,12 @@ extern const char *const hm_site_login_choices[];
 /* Removes the parentheses from the argument `schema` of a row. */
 #define HM_SITE_KEY_SCHEMA(...) __VA_ARGS__
 
+/* Returns the position of a row in hm_site_keys. */
+[[nodiscard]] static inline enum hm_site_option hm_site_key_number(const struct hm_site_key *key)
+{
+    return (enum hm_site_option)(key - hm_site_keys);
+}
+
 /* Returns the row with this name, or nullptr. */
 [[nodiscard]] const struct hm_site_key *hm_site_key_find(struct hm_bytes name);
 /* Returns the schema of the row's value. For a further form, that is the schema of its member. */

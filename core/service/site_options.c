@@ -45,7 +45,7 @@ struct hm_option_error hm_site_options_find_error(const struct hm_site_declarati
             error = (struct hm_key_error){"only a site can have this key, not a route"};
         }
         if (error.message) {
-            return (struct hm_option_error){error.message, key - hm_site_keys, error.item};
+            return (struct hm_option_error){error.message, hm_site_key_number(key), error.item};
         }
     }
     return (struct hm_option_error){};

@@ -155,7 +155,7 @@ struct hm_site_options hm_site_options_read(const struct hm_conf_node *map, stru
         const struct hm_key_error error = read_key(map, key, arena, &extended);
         if (error.message) {
             const struct hm_conf_node *node =
-                hm_site_options_locate(map, key - hm_site_keys, error.item);
+                hm_site_options_locate(map, hm_site_key_number(key), error.item);
             hm_conf_error(errors, &node->origin, "%s: %s", node->key->name, error.message);
         } else {
             options = extended;
