@@ -546,20 +546,6 @@ def test_init_configures_systemd_resolved():
 
 
 @pytest.mark.full
-def test_init_exempts_its_zone_from_dnssec_validation_until_the_removal():
-    with machine.Machine("one", ADDRESS) as one:
-        install(one, "systemd-resolved")
-        one.write("/etc/systemd/resolved.conf", "[Resolve]\nDNSSEC=yes\n")
-        one.run("systemctl restart systemd-resolved; hivemind init --zone in.example.com")
-        assert ADDRESS in one.run("getent hosts one.host.in.example.com").stdout
-        assert "DNSSEC=yes" in one.run("resolvectl status").stdout
-        one.run("apt-get remove -y hivemind")
-        assert one.run("ls /etc/dnssec-trust-anchors.d").stdout.split() == ["hivemind.negative~"]
-        one.run("apt-get purge -y hivemind")
-        assert not one.run("ls /etc/dnssec-trust-anchors.d").stdout
-
-
-@pytest.mark.full
 def test_init_leaves_port_53_to_dnsmasq():
     """It has port 53 at every address, and keeps it: clients go on asking it."""
     with machine.Machine("one", ADDRESS) as one:

@@ -234,6 +234,20 @@ def test_packages_can_be_installed_upgraded_removed_and_purged():
         assert one.run("systemctl --failed --quiet").stdout == ""
 
 
+def test_init_exempts_its_zone_from_dnssec_validation_until_the_removal():
+    with machine.Machine("one", "10.9.0.1") as one:
+        one.put(package("hivemind"), "/root/hivemind.deb")
+        install(one, "systemd-resolved", "/root/hivemind.deb")
+        one.write("/etc/systemd/resolved.conf", "[Resolve]\nDNSSEC=yes\n")
+        one.run("systemctl restart systemd-resolved; hivemind init --zone in.example.com")
+        assert "10.9.0.1" in one.run("getent hosts one.host.in.example.com").stdout
+        assert "DNSSEC=yes" in one.run("resolvectl status").stdout
+        one.run("apt-get remove -y hivemind")
+        assert one.run("ls /etc/dnssec-trust-anchors.d").stdout.split() == ["hivemind.negative~"]
+        one.run("apt-get purge -y hivemind")
+        assert not one.run("ls /etc/dnssec-trust-anchors.d").stdout
+
+
 def test_removal_never_breaks_nginx():
     with machine.Machine("one", "10.9.0.1") as one:
         node, http, stream = names = "hivemind", "libnginx-mod-http-hivemind", "libnginx-mod-stream-hivemind"
