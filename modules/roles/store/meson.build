@@ -18,6 +18,7 @@ module = {
     'replication.c',
     'requests.c',
     'resync_backup.c',
+    'row_editor.c',
     'row_merge.c',
     'row_parser.c',
     'row_reader.c',

@@ -2,6 +2,7 @@
 #include "modules/roles/store/pull_page.h"
 #include "modules/roles/store/replica_clock.h"
 #include "modules/roles/store/resync_backup.h"
+#include "modules/roles/store/row_editor.h"
 #include "modules/roles/store/row_merge.h"
 #include "modules/roles/store/write_order.h"
 
@@ -17,10 +18,7 @@
 #define CONTACT_TIMEOUT_MS 10000u /* time without contact until a peer is offline */
 #define NAMED_BYTES        200u   /* maximum bytes of a key shown in an error */
 #define EXPIRY_BATCH       1000   /* maximum number of expired rows deleted per tick */
-/* Capacity of message store_row: every replica may have set different fields. Only forged
- * changes exceed it. */
-#define ROW_CELLS_MAX (HM_STORE_REPLICAS_MAX * (HM_ROW_FIELDS_MAX + 4))
-#define ROW_HAS_ENDED 0 /* extends enum hm_store_change_kind: deletes only the expired row */
+#define ROW_HAS_ENDED      0 /* extends enum hm_store_change_kind: deletes only the expired row */
 
 /* ---- timestamps (hybrid logical clock) ---- */
 
@@ -194,62 +192,6 @@ void hm_store_replica_set_list(struct hm_store_replica *replica, uint64_t list,
     }
 }
 
-/* Reads a row, and stores the highest timestamp that it ever had in `*time`, unless NULL. */
-static struct hm_store_row load_row(struct hm_store_replica *replica, struct hm_bytes key,
-                                    uint64_t *time, struct hm_arena *arena)
-{
-    struct hm_store_row row = {0};
-    sqlite3_stmt *statement =
-        hm_store_sql(&replica->file, "SELECT cells, time FROM kept WHERE key = ?", "t", key);
-    if (hm_store_step(&replica->file, statement)) {
-        row = hm_store_read_row(&replica->file, statement, arena);
-        if (time) {
-            *time = (uint64_t)sqlite3_column_int64(statement, 1);
-        }
-        sqlite3_reset(statement);
-    }
-    return row;
-}
-
-/* Returns true if a client's change may result in this row. The parts of an exported row may add up
- * to what concurrent patches on all replicas can produce. */
-static bool is_size_allowed(const struct hm_store_change *change, const struct hm_store_row *row)
-{
-    bool is_part = change->what == HM_STORE_PATCH && change->by.size == 0 &&
-                   hm_text_is(change->behind, HM_STORE_MERGE);
-    return hm_row_fits(row, is_part ? HM_STORE_REPLICAS_MAX : 1);
-}
-
-/* Merges changes into a stored row. `cause` is the client's change, or nullptr for a peer's
- * changes. Returns false, without changing the row, if the result would exceed the size limits. */
-static bool merge_row(struct hm_store_replica *replica, const struct hm_store_row *changes,
-                      const struct hm_store_change *cause)
-{
-    uint64_t time = 0;
-    HM_LOCAL(hm_buf, cells);
-    /* A separate arena, because a write may change one large row a thousand times. */
-    HM_LOCAL(hm_arena, arena);
-    open_transaction(replica);
-    struct hm_store_row row = load_row(replica, changes->key, &time, &arena);
-    uint64_t sum = hm_row_sum(&row, changes->key);
-    if (!hm_row_merge(&row, changes, replica->vector.forgotten, &arena)) {
-        return true;
-    }
-    if (row.cells_count > ROW_CELLS_MAX || (cause && !is_size_allowed(cause, &row))) {
-        return false;
-    }
-    /* A row's timestamp never decreases, so that paging in timestamp order skips no row. */
-    time = hm_max(time, hm_row_time(&row));
-    hm_store_encode(&cells,
-                    &(struct hm_store_message){.kind = HM_KIND_store_row, .store_row = row});
-    replica->vector.sum ^= sum ^ hm_row_sum(&row, changes->key);
-    hm_store_step(&replica->file,
-                  hm_store_sql(&replica->file, "INSERT OR REPLACE INTO kept VALUES (?, ?, ?, ?)",
-                               "tbii", changes->key, hm_buf_view(&cells), (int64_t)time,
-                               hm_row_ends_ms(&row)));
-    return true;
-}
-
 /* Reloads the last committed state after a failed commit. Starts a new writer, because peers may
  * already have the old writer's rolled-back changes. */
 static void read_again(struct hm_store_replica *replica, uint64_t now_ms)
@@ -291,12 +233,19 @@ enum hm_status hm_store_replica_commit(struct hm_store_replica *replica, uint64_
 
 /* ---- client writes ---- */
 
-static void keep_for_push(struct hm_store_replica *replica, const struct hm_store_row *changes)
+/* Adds versioned changes to the next push and to the version vector. Changes without a key had no
+ * effect. The calls must come in the order of the timestamps. */
+static void publish_changes(struct hm_store_replica *replica, const struct hm_store_row *changes,
+                            uint64_t time)
 {
+    if (changes->key.size == 0) {
+        return;
+    }
     if (replica->pushed_count == 0) {
         replica->pushed_after = hm_vector_find(&replica->vector, replica->vector.writer)->wrote;
     }
     HM_APPEND(replica->pushed, replica->pushed_count) = *changes;
+    hm_vector_raise(&replica->vector, replica->vector.writer, time, time);
 }
 
 /* Granularity (4.4 minutes) of the creation timestamps of previously unknown rows. It is below
@@ -316,37 +265,69 @@ static uint64_t end_of_row(const struct hm_store_replica *replica, const struct 
     return hm_max(end, HM_STORE_TIME(ends_ms));
 }
 
-/* Assigns a version to the changes and merges them. A patch creates the row if it does not
- * exist. Returns false if the row would be too large. */
-static bool write_row(struct hm_store_replica *replica, uint64_t now_ms,
+/* Assigns the timestamp `time` to the changes and merges them. A patch creates the row if it does
+ * not exist. Changes that have no effect lose their key. Returns false if the row would be too
+ * large. */
+static bool write_row(struct hm_row_editor *editor, uint64_t now_ms, uint64_t time,
                       const struct hm_store_change *change, struct hm_store_row *changes)
 {
-    uint64_t time = next_timestamp(replica, now_ms);
     uint64_t row_time = time;
     if (change->what == HM_STORE_PATCH || change->what == ROW_HAS_ENDED) {
-        HM_LOCAL(hm_arena, arena);
-        struct hm_store_row row = load_row(replica, changes->key, NULL, &arena);
-        if (hm_row_ends_ms(&row) > (int64_t)now_ms) {
-            row_time = row.cells[0].row;
+        hm_row_editor_select(editor, changes->key);
+        if (hm_row_ends_ms(&editor->row) > (int64_t)now_ms) {
+            row_time = editor->row.cells[0].row;
             changes->cells++; /* skip cell 0, the row's head */
             changes->cells_count--;
         } else {
-            row_time = end_of_row(replica, &row) + (change->what == HM_STORE_PATCH);
+            row_time = end_of_row(editor->replica, &editor->row) + (change->what == HM_STORE_PATCH);
             if (change->what == HM_STORE_PATCH && changes->cells_count > 1 &&
                 !HM_FIND(changes->cells + 1, changes->cells_count - 1, cell, cell->value.size)) {
-                return true; /* the patch only removes fields of a missing row */
+                changes->key = (struct hm_bytes){}; /* only removes fields of a missing row */
+                return true;
             }
         }
     }
     for (uint32_t i = 0; i < changes->cells_count; i++) {
         changes->cells[i].row = row_time;
         changes->cells[i].time = time;
-        changes->cells[i].writer = replica->vector.writer;
+        changes->cells[i].writer = editor->replica->vector.writer;
     }
-    bool fits = merge_row(replica, changes, change);
-    keep_for_push(replica, changes);
-    hm_vector_raise(&replica->vector, replica->vector.writer, time, time);
-    return fits;
+    return hm_row_editor_merge(editor, changes, change);
+}
+
+/* Writes and publishes a change that the replica itself has decided. */
+static void write_own_change(struct hm_store_replica *replica, uint64_t now_ms, uint8_t what,
+                             struct hm_store_row *changes)
+{
+    open_transaction(replica);
+    HM_ROW_EDITOR(editor, replica);
+    uint64_t time = next_timestamp(replica, now_ms);
+    (void)write_row(&editor, now_ms, time, &(struct hm_store_change){.what = what}, changes);
+    publish_changes(replica, changes, time);
+}
+
+/* Writes and publishes `rows`, which are the parsed changes of `write`. Returns nullptr, or the
+ * change that makes a row too large; the caller must then roll back the other rows. */
+static const struct hm_store_change *write_rows(struct hm_store_replica *replica, uint64_t now_ms,
+                                                const struct hm_store_write *write,
+                                                struct hm_store_row *rows)
+{
+    HM_ROW_EDITOR(editor, replica);
+    uint32_t count = write->changes_count;
+    uint32_t *order = hm_row_group_changes(rows, count, &replica->arena);
+    uint64_t *times = hm_arena_alloc(&replica->arena, count, sizeof *times);
+    for (uint32_t i = 0; i < count; i++) {
+        times[i] = next_timestamp(replica, now_ms);
+    }
+    HM_EACH(order, count, i) {
+        if (!write_row(&editor, now_ms, times[*i], &write->changes[*i], &rows[*i])) {
+            return &write->changes[*i];
+        }
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        publish_changes(replica, &rows[i], times[i]);
+    }
+    return nullptr;
 }
 
 static enum hm_status check_key(const struct hm_store_change *change, struct hm_buf *why)
@@ -400,24 +381,18 @@ enum hm_status hm_store_replica_write(struct hm_store_replica *replica, uint64_t
     if (status != HM_OK) {
         return status;
     }
-    bool fits = true;
     uint64_t sum = replica->vector.sum;
-    size_t pushed_count = replica->pushed_count;
     open_transaction(replica);
     if (write->changes_count > 1) {
         hm_store_run(&replica->file, "SAVEPOINT change");
     }
-    uint32_t done = 0;
-    for (; fits && done < write->changes_count; done++) {
-        fits = write_row(replica, now_ms, &write->changes[done], &rows[done]);
-    }
-    if (!fits) {
+    const struct hm_store_change *refused = write_rows(replica, now_ms, write, rows);
+    if (refused) {
         if (write->changes_count > 1) {
             hm_store_run(&replica->file, "ROLLBACK TO change");
         }
         replica->vector.sum = sum;
-        replica->pushed_count = pushed_count;
-        struct hm_bytes key = write->changes[done - 1].key;
+        struct hm_bytes key = refused->key;
         hm_buf_printf(why,
                       "row %.*s is too large: the limits are %u fields (including recently deleted "
                       "fields) and %u bytes",
@@ -427,7 +402,7 @@ enum hm_status hm_store_replica_write(struct hm_store_replica *replica, uint64_t
     if (write->changes_count > 1) {
         hm_store_run(&replica->file, "RELEASE change");
     }
-    return fits ? HM_OK : HM_TOO_LARGE;
+    return refused ? HM_TOO_LARGE : HM_OK;
 }
 
 enum hm_status hm_store_replica_prepare_write(struct hm_store_replica *replica, uint64_t now_ms,
@@ -454,15 +429,15 @@ enum hm_status hm_store_replica_prepare_write(struct hm_store_replica *replica, 
 void hm_store_replica_find_bases(struct hm_store_replica *replica,
                                  const struct hm_store_write *write, struct hm_store_vector *bases)
 {
+    HM_ROW_EDITOR(editor, replica);
     HM_EACH(write->changes, write->changes_count, change) {
         if (change->what != HM_STORE_PATCH) {
             uint64_t writer = replica->vector.writer;
             hm_write_bases_add(bases, writer, hm_vector_known(&replica->vector, writer));
             continue;
         }
-        HM_LOCAL(hm_arena, arena);
-        struct hm_store_row row = load_row(replica, change->key, NULL, &arena);
-        HM_EACH(row.cells, row.cells_count, cell) {
+        hm_row_editor_select(&editor, change->key);
+        HM_EACH(editor.row.cells, editor.row.cells_count, cell) {
             if (cell->name.size == 0 || hm_bytes_equal(cell->name, hm_bytes_of_text("\"until\""))) {
                 hm_write_bases_add(bases, cell->writer, cell->time);
             }
@@ -528,9 +503,10 @@ uint64_t hm_store_replica_push(struct hm_store_replica *replica, struct hm_buf *
 /* Merges the changes that this replica lacks. If a peer created a previously unknown row one
  * step (UNKNOWN_ROW_BITS) later, the fields written here are carried over into that incarnation.
  * Returns false, without changing the row, if the changes are invalid or too large. */
-static bool apply_row_changes(struct hm_store_replica *replica, uint64_t now_ms,
+static bool apply_row_changes(struct hm_row_editor *editor, uint64_t now_ms,
                               const struct hm_store_row *row)
 {
+    struct hm_store_replica *replica = editor->replica;
     const uint64_t step = UINT64_C(1) << UNKNOWN_ROW_BITS;
     struct hm_store_row own = {0};
     struct hm_store_row new = hm_row_missing_cells(row, &replica->vector, &replica->arena);
@@ -539,9 +515,11 @@ static bool apply_row_changes(struct hm_store_replica *replica, uint64_t now_ms,
     }
     /* The row was created by a patch. During a resync there are no local writes to carry over. */
     if (replica->vector.writer && new.cells[0].name.size == 0 && new.cells[0].row % step == 1) {
-        own = load_row(replica, new.key, NULL, &replica->arena);
+        hm_row_editor_save(editor);
+        own = hm_row_load(&replica->file, new.key, &replica->arena);
     }
-    if (!merge_row(replica, &new, nullptr)) {
+    open_transaction(replica);
+    if (!hm_row_editor_merge(editor, &new, nullptr)) {
         return false;
     }
     if (own.cells_count && own.cells[0].row + step == new.cells[0].row) {
@@ -553,27 +531,40 @@ static bool apply_row_changes(struct hm_store_replica *replica, uint64_t now_ms,
         }
         own.key = new.key;
         own.cells_count = left;
-        (void)write_row(replica, now_ms, &(struct hm_store_change){.what = HM_STORE_PATCH}, &own);
+        hm_row_editor_save(editor);
+        write_own_change(replica, now_ms, HM_STORE_PATCH, &own);
     }
     return true;
+}
+
+/* Merges a peer's changes. Returns false if some changes are invalid or too large. */
+static bool apply_changes(struct hm_store_replica *replica, uint64_t now_ms,
+                          const struct hm_store_row *rows, uint32_t count)
+{
+    HM_ROW_EDITOR(editor, replica);
+    bool is_stored = true;
+    uint32_t *order = hm_row_group_changes(rows, count, &replica->arena);
+    HM_EACH(order, count, i) {
+        is_stored &= apply_row_changes(&editor, now_ms, &rows[*i]);
+    }
+    return is_stored;
 }
 
 /* Returns true if the version vector covers a change that is neither stored nor superseded. A
  * rolled-back replica reuses timestamps that are already stable. hm_vector_is_rolled_back misses
  * that if a second rolled-back replica has accepted the new writer and passed it on. */
-static bool lacks_covered_change(struct hm_store_replica *replica,
-                                 const struct hm_store_row *changes, uint64_t known)
+static bool lacks_covered_change(struct hm_row_editor *editor, const struct hm_store_row *changes,
+                                 uint64_t known)
 {
     if (changes->key.size == 0) { /* omitted versions: a pull skips only stable timestamps */
-        return changes->cells_count && changes->cells[0].time <= replica->vector.stable;
+        return changes->cells_count && changes->cells[0].time <= editor->replica->vector.stable;
     }
     if (!HM_FIND(changes->cells, changes->cells_count, cell, cell->time <= known)) {
         return false;
     }
-    HM_LOCAL(hm_arena, arena);
-    struct hm_store_row row = load_row(replica, changes->key, NULL, &arena);
+    hm_row_editor_select(editor, changes->key);
     return HM_FIND(changes->cells, changes->cells_count, cell,
-                   cell->time <= known && !hm_row_includes(&row, cell));
+                   cell->time <= known && !hm_row_includes(&editor->row, cell));
 }
 
 /* Returns false if acknowledging the push would confirm a change that this replica lacks. An
@@ -583,7 +574,8 @@ static bool verify_push(struct hm_store_replica *replica, uint64_t now_ms,
 {
     struct hm_store_replica_peer *sender = HM_FIND(replica->peers, replica->peer_count, other,
                                                    other->number == HM_STORE_NUMBER(push->writer));
-    if (HM_FIND(push->rows, push->rows_count, row, lacks_covered_change(replica, row, known))) {
+    HM_ROW_EDITOR(editor, replica);
+    if (HM_FIND(push->rows, push->rows_count, row, lacks_covered_change(&editor, row, known))) {
         if (sender) {
             sender->disputed_ms = now_ms;
         }
@@ -617,10 +609,7 @@ enum hm_status hm_store_replica_apply_push(struct hm_store_replica *replica, uin
     if (push->time <= known) {
         return HM_OK;
     }
-    bool is_stored = true;
-    for (uint32_t i = 0; i < push->rows_count; i++) {
-        is_stored &= apply_row_changes(replica, now_ms, &push->rows[i]);
-    }
+    bool is_stored = apply_changes(replica, now_ms, push->rows, push->rows_count);
     hm_vector_raise(&replica->vector, push->writer, push->time, push->time);
     replica->last = hm_max(replica->last, push->time);
     return is_stored ? HM_OK : HM_BAD_BYTES;
@@ -736,9 +725,7 @@ bool hm_store_replica_apply_pull(struct hm_store_replica *replica, uint64_t list
         }
         hm_vector_copy(&replica->pulled, &pulled->has);
     }
-    for (uint32_t i = 0; i < pulled->rows_count; i++) {
-        (void)apply_row_changes(replica, now_ms, &pulled->rows[i]);
-    }
+    (void)apply_changes(replica, now_ms, pulled->rows, pulled->rows_count);
     replica->next_time = pulled->next_time;
     replica->next_cell = pulled->next_cell;
     hm_buf_set(&replica->next_key, pulled->next_key);
@@ -832,8 +819,7 @@ static void delete_ended(struct hm_store_replica *replica, uint64_t now_ms)
         deleted.key = hm_arena_copy(&replica->arena, hm_store_column(statement, 0));
         deleted.cells = hm_arena_alloc(&replica->arena, 1, sizeof *deleted.cells);
         sqlite3_reset(statement);
-        (void)write_row(replica, now_ms, &(struct hm_store_change){.what = ROW_HAS_ENDED},
-                        &deleted);
+        write_own_change(replica, now_ms, ROW_HAS_ENDED, &deleted);
     }
 }
 

@@ -327,6 +327,42 @@ TEST(test_a_long_change_is_pulled)
     end_pair(&pair);
 }
 
+/* The writer and its peer write each row of a batch once, whatever the order of the changes. The
+ * changes of a row take effect in their order. */
+TEST(test_a_batch_writes_each_row_once)
+{
+    enum { CHANGES = 1024 };
+    struct pair pair;
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, why);
+    struct hm_store_change *changes = hm_arena_alloc(&arena, CHANGES, sizeof *changes);
+    begin_pair(&pair);
+    patch(&pair, 0, "{\"deleted\":1}");
+    exchange(&pair);
+    for (int i = 0; i < CHANGES; i++) {
+        char json[32];
+        snprintf(json, sizeof json, "{\"n\":%d}", i);
+        changes[i] = (struct hm_store_change){.what = HM_STORE_PATCH,
+                                              .key = hm_bytes_of_text(i % 2 ? "other" : "row"),
+                                              .row = hm_arena_copy(&arena, hm_bytes_of_text(json))};
+    }
+    changes[500] = (struct hm_store_change){.what = HM_STORE_DELETE, .key = changes[0].key};
+    changes[504].row = hm_bytes_of_text("{\"kept\":1}");
+    int before[] = {sqlite3_total_changes(pair.replicas[0].file.db),
+                    sqlite3_total_changes(pair.replicas[1].file.db)};
+    struct hm_store_write write = {.changes = changes, .changes_count = CHANGES};
+    assert_int_equal(hm_store_replica_write(&pair.replicas[0], pair.now_ms, &write, &why), HM_OK);
+    hm_store_replica_push(&pair.replicas[0], &pair.pushes[0]);
+    assert_int_equal(hm_store_replica_commit(&pair.replicas[0], pair.now_ms), HM_OK);
+    exchange(&pair);
+    expect_row(&pair, "{\"kept\":1,\"n\":1022}");
+    for (size_t i = 0; i < 2; i++) {
+        /* Both rows and the version vector. The peer also saves a row that a patch creates anew. */
+        assert_in_range(sqlite3_total_changes(pair.replicas[i].file.db) - before[i], 3, 4);
+    }
+    end_pair(&pair);
+}
+
 /* Each start of a replica is a new writer. The previous writer's changes hold back the stable
  * time until all replicas have them. That writer is then dropped from the vector, and readers
  * that have seen it do not block. */
