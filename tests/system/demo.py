@@ -305,6 +305,7 @@ def bring_up(cluster, story):
     until("three voters", lambda: cluster.voters() == 3)
     story.took("three voters ready", time.monotonic() - start)
     if has_nginx:
+        until("the node in nginx is ready", lambda: cluster.cli("proxy-1", "status", check=False).returncode == 0)
         # A request that arrives earlier would fail, and count as an error of the service.
         until("nginx knows a healthy instance", cluster.can_nginx_serve)
     wait_served(cluster, story, "first response", ["web-1", "web-2"], has_nginx)
