@@ -17,6 +17,7 @@ import re
 import shlex
 import subprocess
 import sys
+import time
 
 import pytest
 
@@ -170,12 +171,13 @@ dns:
 
     def await_rest(self):
         """Roles that answer each other's records without an end, or a loop, keep the nodes from it."""
-        seen = []
-
         def rests():
+            # The pauses of `until` grow, and a longer interval would count the ordinary work of many records as a loop.
             self.check()
-            seen.append(self.work())
-            return len(seen) > 3 and seen[-1][0] == seen[-4][0] and seen[-1][1] - seen[-4][1] <= 3
+            entries, ticks = self.work()
+            time.sleep(0.3)
+            later_entries, later_ticks = self.work()
+            return later_entries == entries and later_ticks - ticks <= 3
 
         until("the nodes rest", rests)
 
