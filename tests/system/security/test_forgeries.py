@@ -172,7 +172,7 @@ dns:
     def await_rest(self):
         """Roles that answer each other's records without an end, or a loop, keep the nodes from it."""
         def rests():
-            # The pauses of `until` grow, and a longer interval would count the ordinary work of many records as a loop.
+            # The limit is a rate of CPU use, so the interval must not depend on the growing pauses of `until`.
             self.check()
             entries, ticks = self.work()
             time.sleep(0.3)
