@@ -1,4 +1,4 @@
-project('hivemind', 'c', version: '3.0.0', license: 'Apache-2.0', meson_version: '>=0.61.0',
+project('hivemind', 'c', version: '3.1.0', license: 'Apache-2.0', meson_version: '>=0.61.0',
   # gnu2x is C23 with GNU extensions. Meson knows the name gnu23 only from version 1.4 on.
   default_options: ['c_std=gnu2x', 'warning_level=2', 'buildtype=debugoptimized'])
 

@@ -17,13 +17,14 @@
 #define HM_FEATURE_2_0 11u
 #define HM_FEATURE_2_1 12u
 #define HM_FEATURE_3_0 13u
+#define HM_FEATURE_3_1 14u
 
 /* The highest level that this release supports. */
-#define HM_FEATURE_LEVEL HM_FEATURE_3_0
+#define HM_FEATURE_LEVEL HM_FEATURE_3_1
 /* The lowest level of a supported member. No cluster is bootstrapped below this level. The limit
  * does not apply to stored data: a journal or a backup of release 2.0 has level 10 or 11, and the
  * cluster rises from that level. */
-#define HM_FEATURE_PEER_OLDEST HM_FEATURE_2_1
+#define HM_FEATURE_PEER_OLDEST HM_FEATURE_3_0
 /* The lowest format of a data directory. Never raise it: every release writes this format in the
  * data directories of hosts. */
 #define HM_FEATURE_OLDEST HM_FEATURE_1_0
@@ -32,5 +33,5 @@
 #define HM_FEATURE_JOURNAL_OLDEST HM_FEATURE_2_0
 
 /* Returns the name of the release that introduced `level`, such as "1.3", as a static string. A
- * level below the first release gives "0.x", and a level above this release gives "after 3.0". */
+ * level below the first release gives "0.x", and a level above this release gives "after 3.1". */
 const char *hm_feature_release(uint32_t level);

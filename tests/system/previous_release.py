@@ -14,9 +14,9 @@ from cluster import BUILD
 from paths import ROOT
 from requirements import require, skip
 
-VERSION = "2.1.0"
-COMMIT = "c97259da34cfca70ebc6539eeddf593ee3b96265"
-FEATURE_LEVEL = 12
+VERSION = "3.0.0"
+COMMIT = "c67a2ac18c73832d71fef8be01bc5ca5ca31557b"
+FEATURE_LEVEL = 13
 # Completes debian/rules of that release. Otherwise dpkg-shlibdeps finds the libgcc_s of a GCC that belongs to no Debian package.
 EXTRA_RULES = """override_dh_shlibdeps:
 \tdh_shlibdeps -l/lib/$(shell dpkg-architecture -qDEB_HOST_MULTIARCH)
