@@ -98,6 +98,7 @@ nginx             | nginx                | nginx
 prefix=/usr/local
 nginx_source= # the source tree of nginx; empty: configure_plain looks for it; none: build no nginx module
 werror=${HIVEMIND_WERROR:-false} # true makes compiler warnings errors; the integration tests and CI set it
+ccache=${HIVEMIND_CCACHE-$(command -v ccache || true)} # the compiler cache; empty: none
 # Meson reads these variables only for a new build directory, so they are passed as options. -g1 is enough for backtraces,
 # and compiles faster than -g.
 compiler_flags=("-Dc_args=-g1 ${CPPFLAGS:-} ${CFLAGS:-}" "-Dc_link_args=${CFLAGS:-} ${LDFLAGS:-}")
@@ -296,13 +297,15 @@ fuzzer_corpora() { ls tests/fuzz/*.tar modules/*/*/tests/*.tar 2>/dev/null || tr
 # packages have changed since the last time. (Meson does not notice by itself when an optional library
 # has been installed.)
 configure() {
-    local dir=$1 stamp identity
+    local dir=$1 stamp identity command=$CC
     shift
+    if [ -n "$ccache" ]; then command=$PWD/$dir/cached/cc; fi
     # Meson keeps the compiler and the language standard that it has found first, and ninja keeps that compiler's objects.
-    identity="$CC $($CC --version | sed -n 1p)"
+    identity="$CC $command $($CC --version | sed -n 1p)"
     if [ "$(cat "$dir/.compiler" 2>/dev/null)" != "$identity" ]; then
         rm -rf "$dir"/{build.ninja,.ninja_log,meson-private}
         mkdir -p "$dir"
+        if [ -n "$ccache" ]; then write_caching_compiler "$command" "$ccache"; fi
         echo "$identity" >"$dir/.compiler"
     fi
     stamp="$* $(dpkg-query -W -f '${Package} ${db:Status-Status}\n' $libraries \
@@ -313,7 +316,7 @@ configure() {
     local again=
     if [ -e "$dir/build.ninja" ]; then again=--reconfigure; fi
     echo "configuring $dir"
-    if ! CC=$CC meson setup $again "$dir" "$@" >"$dir/configure.log" 2>&1 </dev/null; then
+    if ! CC=$command meson setup $again "$dir" "$@" >"$dir/configure.log" 2>&1 </dev/null; then
         # The last line of meson's output names its full log.
         grep -E -A 20 '^(\S+ )?ERROR: ' "$dir/configure.log" | sed -E 's/^(\S+ )?ERROR: (Problem encountered: )?/build.sh: /; /^$/d' >&2 ||
             tail -20 "$dir/configure.log" >&2
@@ -532,7 +535,7 @@ run_tests() {
         if [ -n "$has_integration" ]; then ln -sf "$(command -v npm)" "$(command -v node)" "$programs"; fi
         export PATH=$programs
     fi
-    exec python3 -B tests/runner/main.py "$@"
+    HIVEMIND_CCACHE=$ccache exec python3 -B tests/runner/main.py "$@"
 }
 
 do_test() {
@@ -555,7 +558,7 @@ do_soak() {
 }
 
 do_coverage() {
-    local dir=build-coverage
+    local dir=build-coverage ccache= # the counters have absolute paths
     require_compiler gcc
     need $compiler $libraries $running $testing $dns_peers $monitoring gcovr
     mkdir -p $dir
@@ -668,6 +671,10 @@ build_for() {
     do_build plain
 }
 
+# avoid_cache_for_release: what users install is compiled from its sources. The tests set HIVEMIND_CCACHE, so that their
+# packages reuse their build.
+avoid_cache_for_release() { ccache=${HIVEMIND_CCACHE:-}; }
+
 do_install() {
     build_for "${1:-/usr/local}"
     meson install -C build --no-rebuild
@@ -677,6 +684,7 @@ do_install() {
 
 do_deb() {
     local log=build/deb.log stage=build/deb-stage file
+    avoid_cache_for_release
     if [ $# -gt 0 ] && { [ "$1" != --sign ] || [ $# != 2 ]; }; then usage_error "deb: only --sign KEY"; fi
     is_installed dpkg || fail "packages can be built only on Debian and Ubuntu; use ./build.sh install, or the tarball"
     need $compiler $libraries $packaging
@@ -734,6 +742,7 @@ copy_static_licenses() {
 
 do_tarball() {
     local version name stage
+    avoid_cache_for_release
     build_for /usr/local
     rm -f build/hivemind-*.tar.gz
     compile build static

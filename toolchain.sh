@@ -48,6 +48,15 @@ write_wrapper() {
     chmod +x "$1"
 }
 
+# write_caching_compiler FILE CCACHE: replaces FILE with a script that runs $CC through the program CCACHE. The results do not
+# depend on the path of this source tree, so clones share them. Only ccache's depend mode notices the files of #embed.
+write_caching_compiler() {
+    mkdir -p "${1%/*}"
+    printf '#!/bin/bash\nCCACHE_DEPEND=1 CCACHE_BASEDIR=%q CCACHE_COMPILERCHECK=%q exec %q %s -fdebug-prefix-map=%q=. "$@"\n' \
+        "$PWD" "string:$($CC --version | sed -n 1p)" "$2" "$CC" "$PWD" >"$1"
+    chmod +x "$1"
+}
+
 # link_compilers DIR: makes $CC the compiler of the programs that have only DIR in their PATH, whichever name they call.
 link_compilers() {
     local name cxx=${CC/gcc/g++} command=${CC%% *}

@@ -20,7 +20,7 @@ endif
 if nginx_module and get_option('b_sanitize') != 'none'
   nginx_program = custom_target('nginx_program', input: ['build_sanitized_nginx.sh', 'sanitizer_options.c'], output: 'nginx',
     command: ['bash', '@INPUT@', meson.project_build_root() / 'ngx_hivemind/nginx/configure', '@OUTDIR@'],
-    depends: nginx_configured, build_by_default: true)
+    env: {'CC': ' '.join(compiler.cmd_array())}, depends: nginx_configured, build_by_default: true)
   alias_target('sanitized_nginx', nginx_program, ngx_hivemind, ngx_stream_hivemind, nginx_line_module, nginx_sticky, nginx_faults)
 else
   alias_target('sanitized_nginx', clock) # an alias cannot be empty
