@@ -1,5 +1,6 @@
 """Records, prints and reuses the results of checks. A run keeps its logs and the file `results` in one directory."""
 
+import collections
 import enum
 import hashlib
 import os
@@ -10,6 +11,7 @@ import subprocess
 
 EXIT_SKIPPED = 77
 EXCERPT_LINES = 14
+EXPENSIVE_CHECKS_SHOWN = 10
 # The lines that probably explain a failure, as pairs of patterns: (what identifies the kind of log, the lines).
 EXPLANATIONS = [
     (r"^tidy: \d+ rules", r"^(?:FAIL| {7}).*"),
@@ -24,14 +26,10 @@ PYTEST_SKIPPED_ALL = re.compile(r"^=+ \d+ skipped\b.* =+\n\Z", re.M)
 
 class Verdict(enum.Enum):
     PASSED = "ok"
-    PASSED_ON_RETRY = "retried"
     SKIPPED = "skip"
     FAILED = "FAIL"
     INTERRUPTED = "interrupted"  # by the end of the time budget
     TOO_LONG = "too-long"  # interrupted in two runs
-
-
-PASSES = (Verdict.PASSED, Verdict.PASSED_ON_RETRY)
 
 
 def read_log(path):
@@ -65,12 +63,13 @@ def hash_tree(root):
 
 
 class Results:
-    def __init__(self, directory, key=None, reusable=PASSES):
+    def __init__(self, directory, key=None, reusable=(Verdict.PASSED,)):
         """Resumes the run in `directory` if that run had the same key: a check whose last verdict is in `reusable` is not
         repeated. With another key, or with None, empties the directory."""
         self.directory = directory
         self.reusable = reusable
         self.verdicts = {}
+        self.cpu_seconds = collections.Counter()
         self.earlier_verdicts = {}
         self.reused_count = 0
         if key is not None and read_log(directory / "key") == key:
@@ -83,8 +82,8 @@ class Results:
             directory.mkdir(parents=True)
             (directory / "key").write_text(key or "", encoding="utf-8")
 
-    def log_path(self, name, suffix=".log"):
-        return self.directory / (re.sub(r"[^\w.]+", "-", name) + suffix)
+    def log_path(self, name):
+        return self.directory / (re.sub(r"[^\w.]+", "-", name) + ".log")
 
     def create_log(self, check):
         """Returns an open file whose first line is the command that repeats the check."""
@@ -105,13 +104,12 @@ class Results:
         return True
 
     def record_verdict(self, check, verdict, seconds=0, cpu_seconds=0):
-        if verdict is Verdict.PASSED and self.verdicts.get(check.name) is Verdict.FAILED:
-            verdict = Verdict.PASSED_ON_RETRY
         self.verdicts[check.name] = verdict
+        self.cpu_seconds[check.name] = cpu_seconds
         with (self.directory / "results").open("a", encoding="utf-8") as file:
             print(f"{verdict.value:11} {seconds:7.1f} s {cpu_seconds:7.1f} s CPU  {check.name}", file=file)
         if verdict is Verdict.FAILED:
-            print(f"FAIL {check.name}{' (first attempt)' if check.may_retry else ''}: {self.log_path(check.name)}")
+            print(f"FAIL {check.name}: {self.log_path(check.name)}")
             for line in explain_failure(self.log_path(check.name)):
                 print(f"    {line[:300]}")
         elif check.is_preparation:
@@ -123,13 +121,8 @@ class Results:
             is_repeated = self.earlier_verdicts.get(check.name) is Verdict.INTERRUPTED
             self.record_verdict(check, Verdict.TOO_LONG if is_repeated else Verdict.INTERRUPTED)
 
-    def prepare_retry(self, check):
-        """Keeps the log of the first attempt, which may reveal a race."""
-        first_log = self.log_path(check.name).rename(self.log_path(check.name, ".first.log"))
-        print(f"retrying {check.name}; the first attempt is in {first_log}")
-
     def list_skipped_tests(self):
-        for name in self.names_with(Verdict.SKIPPED, *PASSES):
+        for name in self.names_with(Verdict.SKIPPED, Verdict.PASSED):
             reasons = sorted(set(SKIP_LINE.findall(read_log(self.log_path(name)))))
             if not reasons and self.verdicts[name] is Verdict.SKIPPED:
                 reasons = [self.log_path(name)]
@@ -138,14 +131,15 @@ class Results:
     def print_summary(self):
         """Returns True if no check has failed."""
         failed = [f"{name}: {self.log_path(name)}" for name in self.names_with(Verdict.FAILED)]
+        expensive = [f"{seconds:6.1f} s  {name}" for name, seconds in self.cpu_seconds.most_common(EXPENSIVE_CHECKS_SHOWN)]
         skipped = list(self.list_skipped_tests())
-        for heading, lines in (("Skipped because a prerequisite is missing:", skipped),
+        for heading, lines in ((f"Most expensive checks, of {self.cpu_seconds.total() / 60:.1f} minutes of CPU time:", expensive),
+                               ("Skipped because a prerequisite is missing:", skipped),
                                ("Omitted from this round because the time budget ended twice:", self.names_with(Verdict.TOO_LONG)),
-                               ("Passed only on the second attempt:", self.names_with(Verdict.PASSED_ON_RETRY)),
                                ("Failed tests and their logs:", failed)):
             if lines:
                 print(heading, *lines, sep="\n  ")
         if self.reused_count:
             print(f"results from earlier runs: {self.reused_count}")
-        print(f"{len(self.names_with(*PASSES))} passed, {len(failed)} failed" + (f", {len(skipped)} skipped" if skipped else ""))
+        print(f"{len(self.names_with(Verdict.PASSED))} passed, {len(failed)} failed" + (f", {len(skipped)} skipped" if skipped else ""))
         return not failed

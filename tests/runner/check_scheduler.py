@@ -14,14 +14,14 @@ from check_results import Verdict, read_verdict
 COMPUTE_JOBS = len(os.sched_getaffinity(0)) + 1
 SYSTEM_JOBS = 8
 SYSTEM_JOBS_BESIDE_COMPUTE = 4
-RETRIES_MAX = 5  # if more checks fail, load is not the cause
 PROGRESS_INTERVAL_S = 60
 CLEANUP_TIMEOUT_S = 60
 
 
 class Load(enum.Enum):
+    BUILD = enum.auto()  # runs compilers; scheduled like COMPUTE
     COMPUTE = enum.auto()  # keeps a core busy, and runs at a lower priority
-    SYSTEM = enum.auto()  # starts real nodes, and mostly waits for them
+    SYSTEM = enum.auto()  # starts real nodes, and mostly waits for them; their timers are real, so it starts after the builds
     EXCLUSIVE = enum.auto()  # runs alone, after the other checks
 
 
@@ -36,7 +36,6 @@ class Check:
     after: tuple = ()  # the check waits while a check with one of these names is queued or running
     list_followers: typing.Callable = list  # returns the checks to queue when this check has passed
     is_preparation: bool = False  # other checks use its files, so it starts first, and a resumed run repeats it
-    may_retry: bool = False
 
 
 def reap_process(process):
@@ -54,7 +53,6 @@ class Scheduler:
         self.results = results
         self.queue = []
         self.running = {}  # process -> (check, start time)
-        self.retries = []
         self.start_time = time.monotonic()
 
     def run(self, checks, budget_s=math.inf):
@@ -72,8 +70,6 @@ class Scheduler:
                     progress_time = time.monotonic()
                     self.print_progress()
                 self.collect_finished_checks()
-                if not self.queue and not self.running:
-                    self.queue_retries()
             return True
         finally:
             for process in self.running:
@@ -89,8 +85,10 @@ class Scheduler:
         counts = collections.Counter(check.load for check, _ in self.running.values())
         if load is Load.EXCLUSIVE or counts[Load.EXCLUSIVE]:
             return not self.running
-        if load is Load.COMPUTE:
-            return counts[load] < COMPUTE_JOBS
+        if load is not Load.SYSTEM:
+            return counts[Load.BUILD] + counts[Load.COMPUTE] < COMPUTE_JOBS
+        if counts[Load.BUILD] or any(check.load is Load.BUILD for check in self.queue):
+            return False
         return counts[load] < (SYSTEM_JOBS_BESIDE_COMPUTE if counts[Load.COMPUTE] else SYSTEM_JOBS)
 
     def start_ready_checks(self):
@@ -104,7 +102,7 @@ class Scheduler:
     def start_check(self, check):
         # timeout creates a process group, and forwards SIGTERM to that group.
         command = ["timeout", "--verbose", f"--kill-after={CLEANUP_TIMEOUT_S}", str(check.timeout_s),
-                   *(["nice", "-n", "5"] if check.load is Load.COMPUTE else []), *check.command]
+                   *(["nice", "-n", "5"] if check.load in (Load.BUILD, Load.COMPUTE) else []), *check.command]
         with self.results.create_log(check) as log:
             process = subprocess.Popen(command, cwd=check.directory, env={**os.environ, **check.environment},
                                        stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
@@ -122,16 +120,6 @@ class Scheduler:
             self.results.record_verdict(check, verdict, time.monotonic() - start_time, cpu_s)
             if verdict is Verdict.PASSED:
                 self.add_checks(check.list_followers())
-            elif verdict is Verdict.FAILED and check.may_retry:
-                self.retries.append(check)
-
-    def queue_retries(self):
-        """Repeats each failed test alone, because a test can time out while compilers run beside it."""
-        if len(self.retries) <= RETRIES_MAX:
-            for check in self.retries:
-                self.results.prepare_retry(check)
-                self.queue.append(dataclasses.replace(check, load=Load.EXCLUSIVE, may_retry=False))
-        self.retries = []
 
     def print_progress(self):
         oldest, _ = next(iter(self.running.values()))

@@ -22,7 +22,7 @@ class BatchCollector:
         isolation = session.config.pluginmanager.get_plugin("isolation")
         batches = []
         for is_exclusive in False, True:
-            items = [item for item in session.items if isolation.has_marker([item], "exclusive") == is_exclusive]
+            items = [item for item in session.items if isolation.runs_alone(item) == is_exclusive]
             batches += [(batch, is_exclusive) for batch in isolation.make_batches(items)]
         batch_counts = collections.Counter(isolation.file_of(batch[0]) for batch, _ in batches)
         for batch, is_exclusive in batches:

@@ -30,11 +30,11 @@ QUICK_PROGRAMS = pathlib.Path(PLAIN, "programs-quick")
 TIDY = Check("tidy", ["tests/tidy.sh"])
 
 
-def prepare(name, command, **fields):
-    return Check(name, command.split(), is_preparation=True, **fields)
+def prepare(name, command, load=Load.BUILD, **fields):
+    return Check(name, command.split(), load, is_preparation=True, **fields)
 
 
-def list_programs(build, suites, may_retry=True):
+def list_programs(build, suites):
     """Returns a check for each test in these Meson suites, in the order of the suites."""
     tests = json.loads(pathlib.Path(build, "meson-info/intro-tests.json").read_text(encoding="utf-8"))
     checks = []
@@ -44,11 +44,11 @@ def list_programs(build, suites, may_retry=True):
         checks += [Check(f"{build} {suite} {test['name']}", test["cmd"], Load.COMPUTE if test["is_parallel"] else Load.EXCLUSIVE,
                          environment={"MALLOC_PERTURB_": str(random.randint(1, 255)), **test["env"]},
                          directory=test["workdir"] or build, timeout_s=test["timeout"] * TIMEOUT_FACTOR,
-                         after=PLAIN_BUILT if build == PLAIN else (), may_retry=may_retry) for test in members]
+                         after=PLAIN_BUILT if build == PLAIN else ()) for test in members]
     return checks
 
 
-def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, may_retry=True, label=None, nginx_build=None,
+def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, label=None, nginx_build=None,
                          finds_command_leaks=True):
     """Returns a check whose followers are the batches of the Python tests that match a marker expression. Several
     collections for one build need different labels. `nginx_build` replaces `build` for nginx and its modules."""
@@ -67,20 +67,19 @@ def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, may_retry=T
                       Load.EXCLUSIVE if batch["is_exclusive"] else load,
                       # Loading the plugins of other packages is slow, and no test needs them.
                       environment={**environment, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
-                      after=(TEST_MACHINES, PREVIOUS_RELEASE) if batch["needs_preparation"] else (),
-                      may_retry=may_retry)
+                      after=(TEST_MACHINES, PREVIOUS_RELEASE) if batch["needs_preparation"] else ())
                 for batch in json.loads(listing.read_text(encoding="utf-8"))]
 
     return Check(f"collect the Python tests for {label}",
-                 [sys.executable, "-B", "tests/runner/python_batches.py", str(listing), "-m", markers, *paths], Load.SYSTEM,
+                 [sys.executable, "-B", "tests/runner/python_batches.py", str(listing), "-m", markers, *paths],
                  environment=environment, after=PLAIN_BUILT, list_followers=list_batches, is_preparation=True)
 
 
-def collect_sanitized_nginx_tests(markers, may_retry=True):
+def collect_sanitized_nginx_tests(markers):
     """Only nginx and its modules have sanitizers in these tests, because other tests cover the daemon and the commands at less
     cost. If nginx's source was not available, the tests use the plain nginx, and the test of the sanitizers is listed as skipped."""
     has_nginx = pathlib.Path(SANITIZED, "tests/system/nginx/nginx").exists()
-    return collect_python_tests(PLAIN, f"sanitized_nginx and {markers}", may_retry=may_retry, label="nginx-san",
+    return collect_python_tests(PLAIN, f"sanitized_nginx and {markers}", label="nginx-san",
                                 nginx_build=SANITIZED if has_nginx else PLAIN)
 
 
@@ -91,7 +90,7 @@ def list_builds(kind, list_plain_checks, list_nginx_tests, list_sanitized_checks
         prepare(NGINX_BUILD, "./build.sh build san-nginx", list_followers=list_nginx_tests),
         prepare("build with sanitizers", "./build.sh build san", after=(NGINX_BUILD,), list_followers=list_sanitized_checks),
         prepare("build packages", "./build.sh deb", after=("build", "build the tarball")),
-        prepare(TEST_MACHINES, "tests/python.sh tests/system/machine.py prepare", load=Load.SYSTEM, after=("build",)),
+        prepare(TEST_MACHINES, "tests/python.sh tests/system/machine.py prepare", load=Load.COMPUTE, after=("build",)),
     ]
 
 
@@ -100,7 +99,7 @@ def build_previous_release():
 
 
 def build_fuzzers(seconds, optimization):
-    """Returns a check whose followers search for new inputs. A finding is random, so a fuzzer is never retried."""
+    """Returns a check whose followers search for new inputs."""
     def list_fuzzers():
         names = [check.name.partition("corpus_")[2] for check in list_programs("build-fuzz", ["corpus"])]
         return [Check(f"fuzz {name}", ["tests/fuzz/run.sh", name, str(seconds)]) for name in names]
@@ -109,16 +108,16 @@ def build_fuzzers(seconds, optimization):
                    environment={"HIVEMIND_FUZZ_OPTIMIZATION": str(optimization)})
 
 
-def list_arm64_checks(suite, may_retry):
+def list_arm64_checks(suite):
     if platform.machine() == "aarch64":
         return []
-    return [Check(f"arm64 {suite}", ["tests/arm64.sh", "--suite", suite], after=BUILDS, may_retry=may_retry)]
+    return [Check(f"arm64 {suite}", ["tests/arm64.sh", "--suite", suite], Load.BUILD, after=BUILDS)]
 
 
 def list_quick_checks():
     def list_tests():
-        return [collect_python_tests(PLAIN, "quick and not long", load=Load.EXCLUSIVE, may_retry=False),
-                *list_programs(PLAIN, QUICK_SUITES, may_retry=False)]
+        return [collect_python_tests(PLAIN, "quick and not long", load=Load.EXCLUSIVE),
+                *list_programs(PLAIN, QUICK_SUITES)]
 
     return [TIDY, prepare("build", "./build.sh build quick", list_followers=list_tests)]
 
@@ -141,7 +140,7 @@ def use_quick_programs(check):
 def list_ci_checks():
     """Returns the quick and the integration tier as one set of checks, so that no core is idle between the tiers."""
     def list_quick_tests():
-        return [collect_python_tests(PLAIN, "quick and not long", label="quick"), *list_programs(PLAIN, QUICK_SUITES, may_retry=False)]
+        return [collect_python_tests(PLAIN, "quick and not long", label="quick"), *list_programs(PLAIN, QUICK_SUITES)]
 
     quick_checks = [TIDY, prepare(QUICK_BUILD, "./build.sh build quick", list_followers=list_quick_tests)]
     return [*map(use_quick_programs, quick_checks), *list_integration_checks()]
@@ -177,19 +176,18 @@ def list_full_checks():
         build_previous_release(),
         # The comparison runs dozens of clusters at once, so no other check runs beside it.
         Check("compare with the previous release", ["tests/python.sh", "tests/system/compare/compare_releases.py"], Load.EXCLUSIVE,
-              environment={"HIVEMIND_BUILD": PLAIN}, timeout_s=COMPARISON_TIMEOUT_S, after=(PREVIOUS_RELEASE,), may_retry=True),
+              environment={"HIVEMIND_BUILD": PLAIN}, timeout_s=COMPARISON_TIMEOUT_S, after=(PREVIOUS_RELEASE,)),
         prepare("build the tarball", "./build.sh tarball", after=("build",)),
         Check("lintian", ["sh", "-c", "lintian --fail-on error,warning --allow-root build/deb/*.deb"], after=BUILDS),
         # The tests with the marker `privileged` have all capabilities of the caller, so they are repeated without.
         Check("nginx without CAP_SYS_ADMIN", ["tests/drop_capabilities.sh", *PYTEST, "-m", "privileged and not long"], Load.SYSTEM,
-              environment={"HIVEMIND_BUILD": PLAIN}, after=BUILDS, may_retry=True),
+              environment={"HIVEMIND_BUILD": PLAIN}, after=BUILDS),
         prepare("build with LTO", "./build.sh build lto", after=BUILDS,
-                list_followers=lambda: [Check("demo with LTO", ["tests/lto.sh"], Load.SYSTEM, may_retry=True)]),
-        # A data race is found by chance, so this check is never retried.
+                list_followers=lambda: [Check("demo with LTO", ["tests/lto.sh"], Load.SYSTEM)]),
         prepare("build with ThreadSanitizer", "./build.sh build tsan", after=BUILDS,
                 list_followers=lambda: [Check("ThreadSanitizer", ["tests/tsan.sh"])]),
         build_fuzzers(FULL_FUZZ_S, optimization=0),  # optimization doubles the compile time
-        *list_arm64_checks("unit", may_retry=True),
+        *list_arm64_checks("unit"),
     ]
 
 
@@ -205,13 +203,13 @@ def advance_seeds(check, round_index):
 def list_soak_checks(round_index):
     def list_plain_checks():
         model_search = ["tests/python.sh", "tests/system/model/model_search.py", "--minutes", str(SOAK_MODEL_MINUTES)]
-        return [collect_python_tests(PLAIN, "long and plain and not sanitized_nginx", may_retry=False),
+        return [collect_python_tests(PLAIN, "long and plain and not sanitized_nginx"),
                 Check("model search", model_search, Load.SYSTEM, after=BUILDS),
-                *(advance_seeds(check, round_index) for check in list_programs(PLAIN, ["long_simulations"], may_retry=False))]
+                *(advance_seeds(check, round_index) for check in list_programs(PLAIN, ["long_simulations"]))]
 
-    return [*list_builds("tests", list_plain_checks, lambda: [collect_sanitized_nginx_tests("long", may_retry=False)],
-                         lambda: [collect_python_tests(SANITIZED, "long and sanitized", may_retry=False)]),
-            build_previous_release(), build_fuzzers(SOAK_FUZZ_S, optimization=1), *list_arm64_checks("slow", may_retry=False)]
+    return [*list_builds("tests", list_plain_checks, lambda: [collect_sanitized_nginx_tests("long")],
+                         lambda: [collect_python_tests(SANITIZED, "long and sanitized")]),
+            build_previous_release(), build_fuzzers(SOAK_FUZZ_S, optimization=1), *list_arm64_checks("slow")]
 
 
 TIERS = {"quick": list_quick_checks, "nginx": list_nginx_checks, "integration": list_integration_checks,

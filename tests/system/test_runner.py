@@ -1,4 +1,4 @@
-"""The test runner (tests/runner) with shell commands as checks: order, retries, resumption and the time budget."""
+"""The test runner (tests/runner) with shell commands as checks: order, the summary, resumption and the time budget."""
 
 import pathlib
 import subprocess
@@ -57,16 +57,35 @@ def test_tree_hash_covers_the_files_that_git_does_not_ignore(tmp_path):
     assert hash_after("touch build untracked") == hashes[-1]
 
 
-def test_checks_run_in_order_and_are_retried(capsys):
+def test_checks_run_in_order_and_only_once(capsys):
     started, results = run_checks([
         make_check("alone", load=Load.EXCLUSIVE),
-        make_check("flaky", "! mkdir attempted", after=("build",), may_retry=True),
-        make_check("broken", "false", after=("flaky",), may_retry=True),
+        make_check("flaky", "! mkdir attempted", after=("build",)),
+        make_check("good", after=("flaky",)),
         make_check("build", "echo error: no compiler; false", list_followers=lambda: [make_check("follower")]),
     ])
-    assert started == ["build", "flaky", "broken", "alone", "flaky", "broken"]
-    assert results.names_with(Verdict.FAILED) == ["build", "broken"] and results.names_with(Verdict.PASSED_ON_RETRY) == ["flaky"]
+    assert started == ["build", "flaky", "good", "alone"]
+    assert results.names_with(Verdict.FAILED) == ["build", "flaky"]
     assert capsys.readouterr().out.startswith("FAIL build: logs/build.log\n    error: no compiler\n")
+
+
+def test_system_tests_start_after_all_builds():
+    started, results = run_checks([
+        make_check("nodes", "test -e packaged", load=Load.SYSTEM),
+        make_check("package", "touch packaged", load=Load.BUILD, after=("generate",)),
+        make_check("generate"),
+    ])
+    assert started == ["generate", "package", "nodes"] and not results.names_with(Verdict.FAILED)
+
+
+def test_summary_lists_the_ten_most_expensive_checks(capsys):
+    results = Results(pathlib.Path("logs"))
+    for seconds in range(1, 16):
+        results.record_verdict(make_check(f"check{seconds}"), Verdict.PASSED, cpu_seconds=seconds)
+    assert results.print_summary()
+    heading, *lines, _ = capsys.readouterr().out.splitlines()
+    assert "2.0 minutes" in heading
+    assert [line.split() for line in lines] == [[f"{seconds}.0", "s", f"check{seconds}"] for seconds in range(15, 5, -1)]
 
 
 def test_time_limits_end_checks():
