@@ -1,6 +1,7 @@
 """Clusters of real nodes for tests, with free ports and conditions that have a deadline."""
 
 import atexit
+import contextlib
 import contextvars
 import functools
 import hashlib
@@ -18,9 +19,11 @@ import sys
 import tempfile
 import time
 
+from commands import Control, Refused
 from paths import BUILD, PLAIN_BUILD
 
 DEADLINE_S = 20
+QUERY_TIMEOUT_S = 5  # the default of the commands
 BACKS_OFF = "HIVEMIND_BACK_OFF" in os.environ  # not in benches, which measure times by until()
 HIVEMIND = BUILD / "bin" / "hivemind"
 ENVIRONMENT = {"UBSAN_OPTIONS": "halt_on_error=1", "PATH": os.environ.get("PATH", "/usr/bin:/bin"), "LC_ALL": "C"}
@@ -222,21 +225,26 @@ class Node:
     def poll_json(self, *arguments):
         return json.loads(self.poll(*arguments, "--format", "json").stdout or "null")
 
+    def query(self, method, default):
+        """Calls a method of Control, which costs far less than a command. Returns `default` if the node refuses or is silent."""
+        try:
+            with contextlib.closing(Control(self.socket, QUERY_TIMEOUT_S)) as control:
+                return method(control)
+        except (OSError, Refused):
+            return default
+
     def is_healthy(self):
         assert self.alive(), f"{self.name} ended with {self.process.poll()}"
-        return self.poll("status").returncode == 0
+        return self.query(Control.read_status, (False, {}))[0]
 
     def members(self):
-        report = self.poll_json("members", "--all")
-        return sorted(m["name"] for m in report["members"]) if report else []
+        return sorted(self.query(Control.list_members, []))
 
     def leader(self):
-        report = self.poll_json("status")
-        return report and report["details"].get("control.leader")
+        return self.facts().get("control.leader")
 
     def facts(self):
-        report = self.poll_json("status")
-        return report["details"] if report else {}
+        return self.query(Control.read_status, (False, {}))[1]
 
 
 class Cluster:

@@ -5,6 +5,8 @@ import socket
 import struct
 
 ANSWER, ANNOUNCE, WITHDRAW, CHANGE_REPORT, ROLE_ASK = 80, 90, 91, 93, 219
+STATUS_QUERY, STATUS_REPLY, MEMBERS_QUERY, MEMBERS_REPLY = 81, 82, 83, 84
+ADDRESS_BYTES = {4: 4, 6: 16}
 
 
 class Refused(Exception):
@@ -46,13 +48,31 @@ class Reader:
                 return value
 
     def text(self):
-        return self.take(self.varint()).decode()
+        return self.take(self.varint()).decode(errors="replace")
+
+    def name(self):
+        return self.take(self.take(1)[0]).decode()
+
+    def member_name(self):
+        """Reads a struct member_view, and returns the member's name."""
+        self.take(16)  # id
+        member = self.name()
+        if family := self.take(1)[0]:
+            self.take(ADDRESS_BYTES[family])
+            self.varint()  # port
+        for _ in range(self.varint()):
+            self.name()  # role
+        self.take(1)  # feeds
+        for _ in "boot", "feature", "joined":
+            self.varint()
+        self.text()  # state
+        return member
 
 
 class Control:
-    def __init__(self, path):
+    def __init__(self, path, timeout_s=30):
         self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.settimeout(30)
+        self.socket.settimeout(timeout_s)
         self.socket.connect(str(path))
         self.call = 0
 
@@ -91,8 +111,29 @@ class Control:
         """Waits until the change is committed and served by all nodes. Returns the log index of the event."""
         return self.answered(CHANGE_REPORT).varint()
 
+    def read_status(self):
+        """Returns whether the node is healthy, and the details that `hivemind status --all` prints."""
+        self.send(STATUS_QUERY, b"")
+        status, _, reader = self.receive(STATUS_REPLY)
+        return status == 0, {reader.text(): reader.text() for _ in range(reader.varint())}
+
+    def list_members(self):
+        """Returns the names that `hivemind members --all` prints."""
+        self.send(MEMBERS_QUERY, name("") + b"\1")
+        reader = self.answered(MEMBERS_REPLY)
+        reader.varint()  # epoch
+        reader.varint()  # index
+        return [reader.member_name() for _ in range(reader.varint())]
+
     def answered(self, wanted):
-        """Waits for a response of the kind `wanted`. Returns a reader that is positioned after the reason field."""
+        """Waits for a successful response of the kind `wanted`. Returns a reader that is positioned after the reason field."""
+        status, reason, reader = self.receive(wanted)
+        if status:
+            raise Refused(f"status {status}: {reason}")
+        return reader
+
+    def receive(self, wanted):
+        """Waits for a response of the kind `wanted`. Returns its status, its reason, and a reader of the further fields."""
         size, = struct.unpack("<I", self.exactly(4))
         reader = Reader(self.exactly(size))
         kind = reader.varint()
@@ -101,6 +142,6 @@ class Control:
         if kind not in (ANSWER, wanted) or call != self.call:
             raise Refused(f"unexpected response: message kind {kind} for call {call}, "
                           f"expected kind {wanted} for call {self.call}")
-        if kind != wanted or status:
+        if kind != wanted:
             raise Refused(f"status {status}: {reason}")
-        return reader
+        return status, reason, reader
