@@ -14,7 +14,7 @@ export NINJA_STATUS='  %p ' # the same format as show_progress
 verbs='
 build    | [KIND]               | build the product: build/bin, build/modules, build/nginx; KIND: quick, tests, full, nginx, debug, lto, san, san-nginx, tsan, fuzz
 demo     | [--once or WHICH]    | run a complete cluster on this machine; --once runs the failure scenarios and exits; WHICH: blog, federation
-test     | [TIER]               | run the quick tests (6 minutes); TIER: --integration, --and-integration (both, as in CI), --full (all, 2 hours), --nginx [PROGRAM [SRC]]
+test     | [TIER]               | run the quick tests (5 minutes); TIER: --integration, --and-integration (both, as in CI), --full (all, 2 hours), --nginx [PROGRAM [SRC]]
 soak     | [MINUTES]            | run the long seed searches, soak tests and fuzzers for MINUTES (120); the next soak continues
 coverage | [PYTEST-ARGUMENT..]  | report line and branch coverage per folder, of all tests or of some Python tests
 sim      | [SEED..] [--planted] | replay simulated clusters from seeds; --scenario [NAME]; find planted bugs

@@ -24,7 +24,7 @@ sys.pycache_prefix = str(BUILD / "pycache")
 sys.dont_write_bytecode = False
 pytest.register_assert_rewrite(*(file.stem for folder in IMPORT_PATH for file in pathlib.Path(folder).glob("*.py")
                                  if file.stem != "conftest"))
-pytest_plugins = ["isolation", "nginx_reports"]
+pytest_plugins = ["isolation"]
 if "HIVEMIND_COVERAGE" in os.environ:
     pytest_plugins.append("coverage_dump")
 

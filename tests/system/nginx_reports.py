@@ -4,6 +4,7 @@ replaces a dead worker at once, so the test's own assertions may notice nothing.
 nginx_command() makes nginx log its alerts to a directory of this plugin, and the nginx with sanitizers writes its reports
 there too (nginx/sanitizer_options.c). The directory is not in the source tree, which nginx's users may be unable to reach."""
 
+import atexit
 import os
 import pathlib
 import re
@@ -20,11 +21,10 @@ UNRESOLVED_FRAME = re.compile(r"^( *#\d+ 0x[0-9a-f]+) +\((/.+)\+(0x[0-9a-f]+)\)"
 SHOWN_REPORTS_MAX = 3
 
 
-def pytest_configure(config):
-    if config.option.report_fd is None:  # only the workers of isolation.py run tests
-        return
+def watch_nginx(config):
+    """Registers the plugin in a worker of isolation.py."""
     directory = pathlib.Path(tempfile.mkdtemp(prefix="hm-nginx-reports-"))
-    config.add_cleanup(lambda: shutil.rmtree(directory))
+    atexit.register(shutil.rmtree, directory)
     (directory / SANITIZER_DIRECTORY).mkdir()
     (directory / ALERTS_FILE).touch()
     # The processes of nginx run as several users.

@@ -21,13 +21,8 @@ import threading
 
 import pytest
 
-import namespaces
-import requirements
 from cluster import BUILD, DEADLINE_S, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from paths import ROOT
-
-# `hivemind dev` has its socket in /run/hivemind, where the commands of other tests look for nodes.
-uses_run_directory = pytest.mark.exclusive if requirements.unavailable_reason("mounts") else pytest.mark.namespaces("mount")
 
 # Every group of commands, by the words that lead to it, and what is in it.
 GROUPS = {
@@ -647,14 +642,7 @@ def lite_is_routed(directory, path, nginx, port, env):
         lite.wait()
 
 
-@pytest.fixture
-def private_run_directory():
-    if namespaces.is_inside("mount"):
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "none", "/run"], check=True)
-
-
-@uses_run_directory
-@pytest.mark.usefixtures("private_run_directory")
+@pytest.mark.socket_directory
 # Needs the nginx module, which a build with sanitizers lacks.
 @pytest.mark.sanitized
 @pytest.mark.plain
@@ -717,8 +705,7 @@ def test_dev_runs_a_temporary_node_that_serves_services():
             dev.wait()
 
 
-@uses_run_directory
-@pytest.mark.usefixtures("private_run_directory")
+@pytest.mark.socket_directory
 def test_dev_ends_with_its_terminal():
     """Unless it was started with nohup."""
     with tempfile.TemporaryDirectory() as directory:
