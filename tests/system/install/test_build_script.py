@@ -1,4 +1,4 @@
-"""What build.sh does on other distributions, with another nginx, and for a release. No test compiles anything."""
+"""What build.sh does on other distributions, with another nginx, and for a release. No test builds the project."""
 
 import hashlib
 import os
@@ -84,8 +84,40 @@ def test_another_compiler_discards_the_configuration_and_the_objects(tree):
     tree.add_program("gcc-17", "echo GCC 17")
     tree.add_nginx("1.99.0")
     for compiler in "gcc", "gcc", "gcc-17":
-        tree.run(code=0, CC=compiler)
+        tree.run(code=0, CC=compiler, HIVEMIND_CCACHE="")
     assert (tree.dir / "setups").read_text() == "gcc build\ngcc-17 build\n"
+
+
+def test_the_product_uses_the_compiler_cache_but_the_tarball_does_not(tree):
+    tree.add_program("pkg-config", "exit 0")
+    tree.add_program("meson", '[ "$1" = setup ] || exit 1; echo "$CC" >>setups; touch build/build.ninja')
+    tree.add_program("ninja", "exit 0")
+    tree.add_program("ccache", "exit 0")
+    tree.add_nginx("1.99.0")
+    tree.run(code=0)
+    tree.run("tarball", code=127)  # the stand-ins have built no program
+    assert (tree.dir / "setups").read_text().split() == [f"{tree.dir}/build/cached/cc", "gcc"]
+
+
+@pytest.mark.skipif(not os.environ.get("HIVEMIND_CCACHE"), reason="needs a tier that uses ccache")
+def test_clones_share_cached_objects_unless_an_embedded_file_differs(tmp_path):
+    def compile_in(clone, embedded):
+        """Returns the object, and whether the cache had the object."""
+        root = tmp_path / clone
+        (root / "build").mkdir(parents=True)
+        (root / "page.txt").write_text(embedded)
+        (root / "page.c").write_text('const char page[] = {\n#embed "page.txt"\n};\n')
+        for file in "page.txt", "page.c":
+            os.utime(root / file, (0, 0))
+        subprocess.run(["bash", "-ec", f'. {ROOT}/toolchain.sh; write_caching_compiler build/cc "$HIVEMIND_CCACHE"; cd build; '
+                        './cc -std=gnu23 -g -I"$OLDPWD" -MD -MF page.d -c ../page.c -o page.o'], cwd=root, check=True,
+                       env={**os.environ, "CCACHE_DIR": str(tmp_path / "cache"), "CCACHE_STATSLOG": str(root / "statistics"),
+                            "CCACHE_SLOPPINESS": "include_file_ctime"})
+        return (root / "build/page.o").read_bytes(), "direct_cache_hit" in (root / "statistics").read_text()
+
+    first, _ = compile_in("first", "old page")
+    assert compile_in("second", "old page") == (first, True)
+    assert b"new page" in compile_in("third", "new page")[0]
 
 
 def test_the_full_tier_refuses_an_old_node_js(tree):
