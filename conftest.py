@@ -20,7 +20,7 @@ os.environ.update(HIVEMIND_BUILD=str(BUILD), PYTHONPATH=os.pathsep.join(IMPORT_P
 if "HIVEMIND_NGINX_BUILD" in os.environ:  # the processes of a test can have another working directory
     os.environ["HIVEMIND_NGINX_BUILD"] = os.path.abspath(os.environ["HIVEMIND_NGINX_BUILD"])
 # Rewriting assertions is slow, so the result is cached, outside the source folders.
-sys.pycache_prefix = str(BUILD / "pycache")
+sys.pycache_prefix = str(pathlib.Path(os.environ.get("HIVEMIND_PLAIN_BUILD") or BUILD) / "pycache")
 sys.dont_write_bytecode = False
 pytest.register_assert_rewrite(*(file.stem for folder in IMPORT_PATH for file in pathlib.Path(folder).glob("*.py")
                                  if file.stem != "conftest"))

@@ -2,6 +2,7 @@
 their reports to the main process. The fork has already imported and collected the tests."""
 
 import atexit
+import contextlib
 import fcntl
 import json
 import os
@@ -49,6 +50,8 @@ class SocketDirectoryCheck:
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self) -> None:
+        with contextlib.suppress(OSError):
+            SOCKET_DIRECTORY.rmdir()
         self.existed = SOCKET_DIRECTORY.exists()
 
     @pytest.hookimpl(trylast=True)

@@ -16,11 +16,16 @@ TIMEOUT_FIELD = '    HM_FIELD(u32, timeout_ms, "longest silence of a backend; 0:
 NEW_MESSAGE = 'HM_MESSAGE(9999, novelty, LOCAL, "A new message",\n    HM_FIELD(u8, first, "a field"))\n'
 
 
-@pytest.fixture(name="tree")
-def copy_inputs(tmp_path):
+@pytest.fixture(name="inputs", scope="module")
+def list_inputs(tmp_path_factory):
     """The build lists the inputs, so every test also shows that the list is complete."""
-    subprocess.run([sys.executable, ROOT / SCRIPT, "--stamp", tmp_path / "stamp"], check=True)
-    inputs = (tmp_path / "stamp.d").read_text().replace("\\ ", "\0").split()[1:]
+    stamp = tmp_path_factory.mktemp("inputs") / "stamp"
+    subprocess.run([sys.executable, ROOT / SCRIPT, "--stamp", stamp], check=True)
+    return stamp.with_suffix(".d").read_text().replace("\\ ", "\0").split()[1:]
+
+
+@pytest.fixture(name="tree")
+def copy_inputs(tmp_path, inputs):
     for source in [str(ROOT / SCRIPT), *(word.replace("\0", " ") for word in inputs)]:
         target = tmp_path / source.removeprefix(f"{ROOT}/")
         target.parent.mkdir(parents=True, exist_ok=True)

@@ -94,7 +94,7 @@ class ManualCluster(Cluster):
         block = self.localize(block)
         for old, new in (("modules/ngx_hivemind.so", str(BUILD / "nginx" / "ngx_hivemind.so")),
                          ("listen 80;", f"listen {self.address(PROXY)}:{self.http_port};"),
-                         ("listen 9611;", f"listen {self.address(PROXY)}:9611;"),
+                         ("listen 9611;", f"listen {self.address(PROXY)}:9611; socket {self.dir}/nginx.sock;"),
                          ("/var/lib/nginx/hivemind", f"{self.dir}/nginx"),
                          ("\nhttp {", f"\nhttp {{ access_log off; {temporary_paths}")):
             block = replace_once(block, old, new)

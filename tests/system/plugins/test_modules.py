@@ -71,6 +71,7 @@ def runs_without_a_file(directory, modules):
     assert done.returncode == 2 and "nowhere: No such file" in done.stderr, done
 
 
+@pytest.mark.socket_directory
 def test_the_documented_example_modules_work():
     with Cluster() as cluster:
         modules = build(cluster.dir)
