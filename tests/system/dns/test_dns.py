@@ -10,6 +10,7 @@ import time
 
 from cluster import Cluster, free_ports, hivemind, until
 from dnsquery import A, NOERROR, NS, NXDOMAIN, REFUSED, SERVFAIL, SRV, lookup, serial, serial_after_start, ttl
+from propagation import wait_until_applied
 
 
 def section(server, service="5s", more=""):
@@ -75,6 +76,7 @@ def test_a_reload_commits_the_file():
         until("it says so", lambda: "differs from the configuration (ttl.service" in servers.zone(odd))
         assert f"{12 - founded}s in the file, {founded}s committed" in servers.zone(odd)
         assert servers.nodes[odd].logged('msg="zone configuration differs"')
+        wait_until_applied(*servers.nodes)
         for i in {0, 1, 2} - {odd} - ({1} if founded == 7 else set()):
             assert servers.zone(i).startswith("matches the configuration (log index "), servers.zone(i)
         before = until("one serial", servers.one_serial)
@@ -305,7 +307,7 @@ def test_a_zone_that_no_server_configures_is_removed():
         more = "    - name: lab.internal\n"
         servers = Servers(cluster, [section, lambda s: section(s) + more,
                                     lambda s: section(s) + more]).start()
-        host, (d1, _, d3) = servers.control, servers.nodes
+        host, (d1, d2, d3) = servers.control, servers.nodes
 
         def namers(zone):
             report = d1.json("dns zones")
@@ -313,6 +315,7 @@ def test_a_zone_that_no_server_configures_is_removed():
         until("it is recorded", lambda: namers("corp.internal") == [["d1", "d2", "d3"]] and
               namers("lab.internal") == [["d2", "d3"]])
         assert announce(host, "web", 80, "--vhost", "www.lab.internal").returncode == 0
+        wait_until_applied(host, d1, d2, d3)
 
         # While it is named nothing happens, and who names it is told.
         done = host.cli("dns forget", "lab.internal", "--yes")  # passed on to a dns node
@@ -326,13 +329,15 @@ def test_a_zone_that_no_server_configures_is_removed():
         assert lookup(servers.dns[2], "www.lab.internal", A)[0] == NOERROR
         # A node that is gone stands in nobody's way; nothing is done without a yes.
         d3.kill()
-        until("it is removed", lambda: all("d3" not in node.members() for node in (host, d1)))
+        until("it is removed", lambda: "d3" not in host.members())
+        wait_until_applied(host, d1, d2)
         done = d1.cli("dns forget", "Lab.internal.")
         assert done.returncode == 1 and "nothing was changed" in done.stderr, done
         assert "d3 had the zone configured and failed" in done.stdout and namers("lab.internal") == [["d3"]], done
         done = host.cli("dns forget", "Lab.internal.", "--yes", "--format", "json")
         assert done.returncode == 0 and '"zone": "lab.internal"' in done.stdout, done
         until("it is gone", lambda: namers("lab.internal") == [])
+        wait_until_applied(host, d1, d2)
         events = host.cli("events").stdout
         assert "dns.zones lab.internal deleted" in events and "dns.zones_named lab.internal d3 deleted" in events
         done = announce(host, "web", 80, "--vhost", "www.lab.internal", "--vhost", "new.lab.internal")

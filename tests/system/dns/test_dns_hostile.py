@@ -14,6 +14,7 @@ from dns_comparison import Knot, Nsd, dig
 from dns_filter_cluster import flood
 from dns_zone import ZONE, add, start
 from dnsquery import A, NOERROR, OPT, SOA, lookup, query, send
+from propagation import wait_until_applied
 
 TSIG, SIG, IXFR, AXFR, ANY = 250, 24, 251, 252, 255
 NAME = b"\4mail\4corp\10internal\0"
@@ -101,6 +102,7 @@ def test_responses_to_hostile_messages_match_nsd_or_knot():
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-peers-") as directory:
         nodes, servers = start(cluster)
         add(nodes[0], "mail 300 A 10.0.0.25")
+        wait_until_applied(*nodes)
         zone = "\n".join([f"$ORIGIN {ZONE}.", dig(servers[0][1], "@", "SOA")[2][0][0], "@ 3600 NS ns1", "ns1 3600 A 127.0.0.1",
                           "mail 300 A 10.0.0.25", ""])
         peers = []

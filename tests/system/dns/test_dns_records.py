@@ -11,6 +11,7 @@ from cluster import Cluster, free_ports, until
 from dns_comparison import Knot, Nsd, dig, digs, simplified
 from dns_zone import LONG, QUERIES, RECORDS, ZONE, add, start
 from dnsquery import A, AAAA, NOERROR, NXDOMAIN, lookup, serial
+from propagation import wait_until_applied
 
 # What others answer otherwise, and why that stays so.
 EXPLAINED = {
@@ -32,7 +33,7 @@ def test_answers_match_nsd_and_knot():
         records = RECORDS.strip().splitlines()
         for record in records:
             add(nodes[0], record)
-        until("all of them are answered", lambda: str(serial(servers[0], ZONE)) == nodes[0].facts()["dns.serial"])
+        wait_until_applied(*nodes)
         soa = dig(servers[0][1], "@", "SOA")[2][0][0]
         text = "\n".join([f"$ORIGIN {ZONE}.", soa, "@ 3600 NS ns1", "ns1 3600 A 127.0.0.1", *records, ""])
         questions = QUERIES.replace("\n", "|").strip("|").split("|")
@@ -113,6 +114,7 @@ def test_record_changes_reach_every_server_and_survive_a_restart():
         done = nodes[1].cli("dns remove", ZONE, "nobody")
         assert done.returncode == 3 and "no such static record" in done.stderr, done
         # In one step: one event, and a CNAME, which could not stand beside another, takes the other's place.
+        wait_until_applied(*nodes)
         before = nodes[0].json("dns list", ZONE)
         done = nodes[1].cli("dns set", ZONE, "db", "1h", "A", "10.0.0.3", "10.0.0.4", "10.0.0.3")
         assert done.returncode == 0, done

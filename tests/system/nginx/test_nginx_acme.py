@@ -20,6 +20,7 @@ from nginx import CONFIG, Nginx, alive, expect, free_ports, node_pid, process_st
 from nginx_acme import ACCOUNT, DAY, PROOF, Authority
 from nginx_https import SERVERS, reload, visit
 from paths import CLOCK_LIBRARY
+from propagation import wait_until_applied
 from speed_goals import report_speed
 
 pytestmark = [
@@ -341,15 +342,13 @@ def test_certificate_orders_survive_failures_and_are_renewed(nginx_and_cluster, 
         output = https("account", "rotate", programs="waits/busy")
         assert "cannot rotate the ACME account" in output and "rateLimited" in output, output
 
-        def knows_authorities(count):  # a command is answered when its change is committed, and the node may have that later
-            until("the node has the change", lambda: https("export", "").split("\n")[0].count("://") == count)
         assert "disabled" in https("off")
-        knows_authorities(0)
+        wait_until_applied(nginx.dir / "node.sock")
         output = https("account", "rotate")
         assert "cannot rotate the ACME account" in output and "`hivemind https on`" in output, output
         for zone in (), ("--zone", "example"):
             until("it is on again", lambda zone=zone: "HTTPS is enabled" in https(*on, *zone))
-        knows_authorities(2)
+        wait_until_applied(nginx.dir / "node.sock")
         # One authority ends it, and the next one does not: the command says where orders fail now.
         (waits / "busy/uacme").write_text("#!/bin/sh\nmkdir once\n")
         output = https("account", "rotate", programs="waits/busy")

@@ -11,6 +11,7 @@ import pytest
 import namespaces
 import previous_release
 from cluster import HIVEMIND, Cluster, free_ports, hivemind, until
+from propagation import wait_until_applied
 from secure import run_ok
 from site_cluster import GeneratedProxy, Sites, start_application
 from site_file import apply, force, route, site, try_apply
@@ -244,4 +245,4 @@ def test_voters_of_the_previous_release_replicate_the_marker_and_the_decisions()
             until("c1 is ready", control.start().is_healthy, 60)
             force(control, OPEN_SHOP)
             assert responses([proxy], SHOP, "/admin") == {"200 shop /admin"}
-            until("all voters have the same events", lambda: len({node.facts()["index"] for node in (control, *voters)}) == 1)
+            wait_until_applied(control, *voters)

@@ -20,6 +20,7 @@ from api_node import ADMIN, TOKENS
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, corrupt_byte, free_ports, hivemind, until
 from control_cluster import control_plane, start, voters
 from paths import ROOT
+from propagation import wait_until_applied
 
 pytestmark = pytest.mark.slow
 
@@ -731,6 +732,7 @@ def test_a_replica_started_after_a_restore_does_not_wait_for_a_dead_peer():
         dead.start()
         until("a dataset is made", lambda: node.cli("store create", "blog").returncode == 0)
         until("both are members", late.start().is_healthy)
+        wait_until_applied(node, dead, late)
         file = cluster.dir / "backup"
         run_ok(node, "control backup", file)
         run_ok(node, "store add", "blog", "s2")

@@ -16,6 +16,7 @@ import pytest
 import dnsquery
 from cluster import DEADLINE_S, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from commands import Control
+from propagation import wait_until_applied
 from secure import Secure
 
 CONTROLS = ["c1", "c2", "c3"]
@@ -33,11 +34,10 @@ def start_cluster(cluster, hosts=()):
             until("c1 is ready", cluster.nodes["c1"].is_healthy)
     for name, port in zip(hosts, ports[3:]):
         cluster.add(name, port, "host", f"join: [{join}]\n").start()
-    everyone = sorted([*CONTROLS, *hosts])
     for node in cluster.nodes.values():
         until(f"{node.name} is ready", node.is_healthy)
-        until(f"{node.name} knows all", lambda node=node: node.members() == everyone)
     until("all three vote", lambda: cluster.nodes["c1"].facts().get("control.voters") == "3")
+    wait_until_applied(*cluster.nodes.values())
     return cluster.nodes
 
 
@@ -437,6 +437,7 @@ def test_a_restart_withdraws_nothing():
         host, control = nodes["h1"], nodes["c1"]
         assert host.cli("announce", "web", "80").returncode == 0
         assert host.cli("announce", "api", "81", "--ttl", "1h").returncode == 0
+        wait_until_applied(control)
         for _ in range(2):
             assert host.stop() == 0
             host.start()
@@ -523,7 +524,8 @@ def test_a_clone_of_the_only_control_node_is_detected():
         node = cluster.add("c1", port, "control", "control: {bootstrap: true}\n").start()
         until("c1 is ready", node.is_healthy)
         host = cluster.add("h1", host_port, "host", f'join: ["127.0.0.1:{port}"]\n').start()
-        until("both know both", lambda: node.members() == host.members() == ["c1", "h1"])
+        until("h1 is ready", host.is_healthy)
+        wait_until_applied(node, host)
         copy = cluster.add("copy", new_port, "control", "control: {bootstrap: true}\n")
         shutil.copytree(node.data, copy.data, ignore=shutil.ignore_patterns("*.new"))
         copy.file.write_text(copy.text.replace("name: copy", "name: c1"))

@@ -8,6 +8,7 @@ import time
 
 from cluster import DEADLINE_S, Cluster, free_ports, hivemind, until
 from control_cluster import by_name, control_plane, voters
+from propagation import wait_until_applied
 
 
 def restart_in_turn(nodes):
@@ -36,6 +37,7 @@ def test_a_planned_stop_survives_a_restart_of_the_control_plane():
         everyone = sorted(cluster.nodes)
         for host in hosts:
             until(f"{host.name} is healthy", host.is_healthy)
+        wait_until_applied(*nodes)
         for restart in restart_in_turn, restart_together:
             for host in hosts[:2]:
                 assert host.stop() == 0

@@ -14,6 +14,7 @@ import dnsupdate
 import namespaces
 from cluster import Cluster, until
 from dnsquery import A, serial
+from propagation import wait_until_applied
 
 pytestmark = [pytest.mark.slow, pytest.mark.namespaces("net")]
 
@@ -107,7 +108,7 @@ def test_a_partitioned_dns_server_does_not_report_an_edit_as_unchanged():
         until("updates are taken", lambda: delete("none") == "NOERROR")
         record = ["60", "A", "10.1.0.1"]
         assert change(one, "add", "home.arpa", "old", *record) == 0
-        until("both have it", lambda: "old" in other.cli("dns list", "home.arpa").stdout)
+        wait_until_applied(control, one, other)
         net.cut([(0, 2), (1, 2), (2, 0), (2, 1)])
         assert change(one, "remove", "home.arpa", "old") == 0
         assert change(one, "add", "home.arpa", "new", *record) == 0

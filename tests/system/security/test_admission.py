@@ -103,6 +103,7 @@ def test_roles_need_allow_or_the_root_key():
     with Secure() as cluster:
         c1 = cluster.found()
         dns, host = cluster.admit("d1", "dns"), cluster.admit("h1", "host", WEB)
+        until("it is served", lambda: is_served(dns, "web"))
         set_roles(host, "host, store")
         until("it names the command", lambda: "hivemind allow h1 store" in status_line(host))
         assert roles_of(c1, "h1") == ["host"] and is_served(dns, "web")

@@ -16,6 +16,7 @@ from cluster import free_ports, until
 from commands import Control, Refused, name, sized, varint
 from compromised_node import READ, SEND, WRITE, WRITE_LONG, Attacker, admit_attacker, modules, send_role_request
 from forged_federation import MEMBER, dc_list, dc_record, found_dc, site
+from propagation import wait_until_applied
 from secure import Secure, run_ok, voters
 
 pytestmark = pytest.mark.slow
@@ -187,7 +188,7 @@ def test_a_lagging_control_node_forwards_for_a_revoked_node():
         store, attacker = cluster.admit("db", "store"), admit_attacker(cluster, "vip")
         run_ok(c1, "store create", "d")
         until("it has a row", lambda: store.cli("store set", "d", "k", "v=true").returncode == 0)
-        until("c3 knows all", lambda: c3.facts()["index"] == c1.facts()["index"])
+        wait_until_applied(c1, c3)
         resource.prlimit(c3.process.pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
         # c3 still applies 64 MiB from memory (UNWRITTEN_BYTES_MAX). Each write has its own deadline.
         for _ in range(78):

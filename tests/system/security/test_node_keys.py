@@ -12,6 +12,7 @@ import pytest
 
 import commands
 from cluster import BUILD, HIVEMIND, hivemind, until
+from propagation import wait_until_applied
 from secure import Secure, allow_pending_node, run_ok, is_served, run_refused, status_line, set_roles, voters
 from site_file import force, site
 
@@ -187,7 +188,7 @@ def test_a_restore_that_failed_is_repeated():
         host = cluster.admit("h1", "host")
         run_ok(c1, "control backup", str(backup))
         c2 = cluster.admit("c2", "control")
-        until("the host knows it", lambda: "c2" in host.members())
+        wait_until_applied(c1, host)
 
         def restore(node, *limit):
             node.stop()
@@ -239,7 +240,7 @@ def test_a_restore_spares_no_revoked_host():
             evil.start()
             until("it is served", lambda: is_served(server, "web") and evil.is_healthy())
             run_ok(evil, "announce", "more", "81")  # only what was committed is spared
-            until("the server has the record", lambda: server.facts()["index"] == c1.facts()["index"])
+            wait_until_applied(c1, server)
             if is_revoked_in_backup:
                 server.signal(signal.SIGSTOP)
                 run_ok(c1, "revoke", "evil")

@@ -19,6 +19,7 @@ from dns_validator import check, dig, unbound
 from dns_zone import QUERIES, RECORDS, ZONE
 from dnsquery import serial, serial_after_start
 from paths import CLOCK_LIBRARY
+from propagation import wait_until_applied
 from requirements import PATH
 
 pytestmark = pytest.mark.needs("dig")
@@ -289,6 +290,7 @@ def test_doctor_queries_the_parent():
             for one in records:
                 done = parent.cli("dns add", "internal", "corp", 60, "DS", one.split(" IN DS ")[1])
                 assert done.returncode == 0, done
+            wait_until_applied(parent)
 
         def sample(server=f"127.0.0.1:{dns}"):
             done = node.cli("doctor", "-c", node.file, "--format", "json", "--resolver", server)

@@ -12,6 +12,7 @@ from cluster import Cluster, free_ports, until
 from dns_comparison import Nsd, dig, simplified
 from dns_zone import RECORDS, ZONE, start
 from dnsquery import A, NOERROR, NXDOMAIN, lookup, serial
+from propagation import wait_until_applied
 from requirements import PATH
 from sample_zone_files import FILE, QUERIES, RARE, write_files
 
@@ -159,6 +160,7 @@ def test_other_servers_load_an_export():
         # A zone of several pages, and the same file read again.
         path.write_text("$TTL 300\n" + "".join(f"h{i} TXT {'x' * 200}\n" for i in range(3000)))
         assert node.cli("dns import", path, ZONE, "--replace").returncode == 0
+        wait_until_applied(node)
         path.write_text(node.cli("dns export", ZONE).stdout)
         again = node.cli("dns import", path, ZONE, "--dry-run")
         assert again.returncode == 0 and "3000 unchanged" in again.stdout, again

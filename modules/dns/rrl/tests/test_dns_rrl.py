@@ -3,6 +3,7 @@
 from cluster import Cluster, until
 from dns_filter_cluster import COOKIE, NSID, WEB, Servers, flood
 from dnsquery import A, FORMERR, NOERROR, lookup, options, query, send
+from propagation import wait_until_applied
 
 
 def test_rrl_limits_spoofed_floods_but_not_clients_with_cookies():
@@ -20,6 +21,7 @@ def test_rrl_limits_spoofed_floods_but_not_clients_with_cookies():
         assert lookup(server, WEB, A, tcp=True)[0] == NOERROR
         assert int(one.nodes[0].facts()["dns.filter_dropped"]) > 100
 
+        wait_until_applied(one.control, *one.nodes)
         first = send(server, query(WEB, A, options={COOKIE: b"8 bytes."}), source="127.1.0.1")
         cookie = options(first)[COOKIE]
         assert len(cookie) == 24 and cookie[:9] == b"8 bytes.\1"

@@ -11,6 +11,7 @@ import pytest
 import cluster as system
 from cluster import Cluster, until
 from dns_key_cluster import Servers, add
+from propagation import wait_until_applied
 
 pytestmark = pytest.mark.needs("dig")
 
@@ -33,6 +34,7 @@ def test_a_key_reaches_every_server():
         add(control, "ns2.")
         add(first, "big", "--algorithm", "hmac-sha512")
         add(second, "middle", "--algorithm", "HMAC-SHA384")
+        wait_until_applied(control, first, second)
         keys = [servers.export(name) for name in ("ns2", "big", "middle")]
         for node in servers.dns:
             for key in keys:
@@ -69,6 +71,7 @@ def test_a_key_reaches_every_server():
 
         assert control.cli("dns key remove", "ns2").returncode == 0
         until("it is refused", lambda: "BADKEY" in servers.dig(first, keys[0]).stdout)
+        wait_until_applied(control, *servers.dns)
         assert control.cli("dns key remove", "ns2").returncode == 3
 
 

@@ -22,6 +22,7 @@ import pytest
 import namespaces
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from paths import CLOCK_LIBRARY
+from propagation import wait_until_applied
 from store_cluster import BOB, ONE_ROW, TOKEN, Stream, exported, http_request, own_rows, row, run, three
 
 pytestmark = pytest.mark.slow
@@ -180,6 +181,7 @@ def test_a_row_reaches_every_replica():
         both = [cluster.add(name, free_ports(1)[0], "host, store", f"join: [127.0.0.1:{a.port}]\n").start() for name in ("s5", "s6")]
         for node in both:
             until("it is healthy", node.is_healthy)
+            wait_until_applied(a, node)
             run(a, "add", "far0", node.name)
         for name in "s1", "s4":  # s1 may have removed s4 when it went on, as it had the request, and all rows
             until("others have all", lambda name=name: a.cli("store remove", "far0", name).returncode == 0 or
@@ -705,6 +707,7 @@ def test_a_replica_recovers_from_an_old_or_lost_disk():
                 output = sorted(done.stderr for done in pool.map(lambda node, name=name: node.cli("store create", name), (a, b, c)))
             assert [f"dataset {name} already exists" in one for one in output] == [False, True, True], output
         run(a, "create", "lone", "--replicas", "1")
+        wait_until_applied(a, b, c)
         has_it = next(node for node in (a, b, c) if f" {node.name} " in run(node, "status", "lone"))
         other = next(node for node in (a, b, c) if node is not has_it)
         assert "dataset lone" not in hivemind("doctor", "-c", other.file).stdout
@@ -813,6 +816,7 @@ def test_one_machine_replaces_a_missing_replica():
             nodes.append(cluster.add(name, free_ports(1)[0], "host, store", f"join: [127.0.0.1:{nodes[0].port}]\n").start(env))
             until("it is healthy", nodes[-1].is_healthy)
         run(nodes[0], "create", "blog")
+        wait_until_applied(*nodes)
         for node in nodes[0], *nodes[3:]:
             node.cli("store add", "blog", node.name)
 

@@ -17,6 +17,7 @@ import pytest
 import metrics_table
 from cluster import HIVEMIND, Cluster, until
 from plugin_builds import build_forger
+from propagation import wait_until_applied
 from speed_goals import report_speed
 from vip_cluster import PORT, VIP, Observer, addresses, begin, holder, listed, serve
 
@@ -57,7 +58,7 @@ def test_the_vip_moves_when_its_holder_fails():
             remove(control, f"10.7.{node.number}.9")
         assert control.cli("vip add", VIP, "--service", "web").returncode == 0
         first = holder(control, hosts)
-        until("all know who has it", lambda: all(listed(host) for host in hosts))
+        wait_until_applied(control, *hosts)
         for address in [f"10.9.0.10{i}" for i in range(1, 6)]:
             assert f"is on {first.name} " not in control.cli("vip add", address, "--service", "web").stdout, "it has one"
             remove(control, address)
@@ -69,6 +70,7 @@ def test_the_vip_moves_when_its_holder_fails():
             subprocess.run([*node.inside, "ip", "link", "set", "cable", "up"], check=True)
             subprocess.run([*node.inside, "ip", "address", "add", f"10.6.0.{node.number}/24", "dev", "lan"], check=True)
         assert control.cli("vip add", "10.6.0.100", "--service", "web").returncode == 0
+        wait_until_applied(control, *hosts)
         old = next(node for node in hosts if node.name == listed(control)["10.6.0.100"])
         client = subprocess.Popen([*old.inside, sys.executable, "-c", CLIENT], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         stack.callback(client.kill)
@@ -100,6 +102,7 @@ def test_the_vip_moves_when_its_holder_fails():
 
         done = control.cli("vip add", f"{VIP}/24", "--service", "web")
         assert re.fullmatch(rf"{VIP} is on w\d \(eth0\), \d+ ms\n", done.stdout), done
+        wait_until_applied(control, *hosts)
         first = holder(hosts[0], hosts)
         assert done.stdout.split()[3] == first.name
         until("the holder has it", lambda: observer.holders() == {first.mac})
@@ -192,6 +195,7 @@ def test_a_partitioned_holder_keeps_the_vip_until_another_claims_it():
         assert silence < 1 and both < 4, (silence, both)
         net.heal()
         until("all are in", lambda: len(control.members()) == 4 and first.is_healthy())
+        wait_until_applied(control, *hosts)
         second = holder(hosts[0], hosts)
         assert second is not first
 
@@ -303,6 +307,7 @@ def test_vip_commands_validate_and_apply_requests():
         assert one.cli("vip add", "fd09::100", "--service", "web").returncode == 0
         assert f"{VIP}/32" in addresses(one) and "fd09::100/128" in addresses(one)
         both = [{"address": address, "service": "web", "host": "w1"} for address in (VIP, "fd09::100")]
+        wait_until_applied(control, *hosts)
         assert sorted(control.json("vip list"), key=str) == both
         result = subprocess.run([*one.inside, "curl", "-s", "http://127.0.0.1:8610/vip"], capture_output=True, check=True)
         assert sorted(json.loads(result.stdout), key=str) == both
@@ -310,6 +315,7 @@ def test_vip_commands_validate_and_apply_requests():
         refused(f"move {VIP} w2", "w2 lacks the permission")
         refused(f"move {VIP} c1", "offline or lacks the vip role")
         assert unprivileged.cli("drain").returncode == 0
+        wait_until_applied(control, *hosts)
         refused(f"move {VIP} w2", "that host has no healthy instance of service web")
         assert unprivileged.cli("undrain").returncode == 0
         assert "deprecated" in re.search("fd09::100/128.*", addresses(one)).group(), "for nobody's new connections"

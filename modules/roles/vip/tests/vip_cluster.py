@@ -9,6 +9,7 @@ import time
 
 import namespaces
 from cluster import until
+from propagation import wait_until_applied
 
 VIP = "10.9.0.100"
 PORT = 9610
@@ -118,6 +119,7 @@ def begin(cluster, stack, count=3, unprivileged=(), more="", roles="host, http, 
     until("all are in", lambda: len(control.members()) == count + 1)
     until("all serve", lambda: [instance["health"] for instance in hosts[0].json("services", "web") or []] ==
           ["passing"] * count)
+    wait_until_applied(control, *hosts)
     return net, control, hosts
 
 
