@@ -176,13 +176,16 @@ def test_a_partitioned_holder_keeps_the_vip_until_another_claims_it():
                                     "restart_grace: 4s\ndns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\n")
         observer = Observer(net.bridge)
         stack.callback(observer.close)
+        # The control plane ends just when a machine that had the address before still claims it. The holder tolerates
+        # that only for the lifetime of the address, so the claim must not wait for this thread.
+        observer.contests = True
         assert control.cli("vip add", VIP, "--service", "web").returncode == 0
         first = holder(hosts[0], hosts)
-        # The control plane ends just when a machine that had the address before still claims it.
-        observer.claim()
+        until("the previous holder has claimed it", lambda: not observer.contests)
         control.kill()
         start = time.monotonic()
         until("it still tells the neighbors", lambda: any(when > start + 4 and mac == first.mac for when, mac in observer.claims))
+        assert not first.logged("vip is claimed by another machine")
         control.start()
         until("all are in", lambda: len(control.members()) == 4 and first.is_healthy())
 

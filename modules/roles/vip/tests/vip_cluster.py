@@ -32,6 +32,7 @@ class Observer:
         self.settled_at = 0  # when the last request was sent whose answers have all been read
         self.ends = False
         self.lets_go = False  # claims the address once, when a host asks who has it
+        self.contests = False  # claims the address once, as soon as a host has claimed it
         self.thread = threading.Thread(target=self.run)
         self.thread.start()
 
@@ -50,6 +51,9 @@ class Observer:
                 self.answers.append((time.monotonic(), packet[22:28].hex(":")))
             elif packet[28:32] == packet[38:42] == self.target:
                 self.claims.append((time.monotonic(), packet[22:28].hex(":")))
+                if self.contests:
+                    self.claim()
+                    self.contests = False
             elif self.lets_go and packet[28:32] == bytes(4) and packet[38:42] == self.target and packet[22:28].hex(":") != self.mac:
                 self.lets_go = False
                 self.claim()
