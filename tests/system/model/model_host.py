@@ -93,9 +93,13 @@ class Host:
     # ---- containers ----
 
     def start_reader(self):
+        """The reader requests its second list after the daemon has accepted the first. Until then, the reader would miss the
+        stop or the crash of a container, and its first list would override a later step."""
         reader = requirements.import_module_helper("containers", "container_reader").reader
         self.reader.close()
+        second_list = self.engine.list_count + 2
         self.reader.enter_context(reader(self.node.cluster, self.node, self.engine.server_address))
+        until(f"{self.name} has the list of its containers", lambda: self.engine.list_count >= second_list, 60)
 
     def run_container(self, step):
         """The applications are threads of this process, so this process is the main process of every container."""

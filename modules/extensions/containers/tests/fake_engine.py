@@ -19,6 +19,7 @@ class Engine(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
         super().__init__(str(path), Calls)
         self.containers, self.processes, self.listeners, self.answers, self.streams = {}, [], [], {}, []
         self.notifications, self.requests = [], set()
+        self.list_count = 0
         self.stopped = False
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
@@ -92,6 +93,7 @@ class Calls(http.server.BaseHTTPRequestHandler):
         engine.requests.add(path)
         found = engine.containers.get(path.split("/")[2])
         if path == "/containers/json":
+            engine.list_count += 1
             answer = [{"Id": key, "Names": [one["Name"]], "State": one["State"]["Status"], "Labels": one["Config"]["Labels"],
                        "Status": one["State"].get("ListedStatus", "Up")}
                       for key, one in list(engine.containers.items())]
