@@ -17,6 +17,7 @@ import signal
 import socket
 import subprocess
 import threading
+import time
 
 import pytest
 
@@ -255,19 +256,35 @@ def test_requests_are_counted(nginx, ports):
     expect(of(dead, "endpoint_seconds") >= 0, True)
 
 
-def test_requests_prefer_a_near_instance_unless_it_is_slow(nginx, ports):
-    """A request goes to the instance near the client, unless that is slow."""
+def test_requests_prefer_a_near_instance_unless_it_is_slow(nginx):
+    """The 810 km between the instances weigh as much as 16 ms, which a busy machine can add to any response.
+    An instance without a response yet has the response time of the other instance, so only the distance counts."""
     locations = "59.33,18.06", "52.52,13.4"
-    expect(nginx.feed(*(f"{endpoint(port)} {location}" for port, location in zip(ports, locations))), "ok")
-    for _ in range(5):
-        for port, location in zip(ports, locations):
-            expect(nginx.get("/routed", place=location), (200, str(port)), "the near one")
+
+    def start_instances():
+        ports = [start_backend() for _ in locations]
+        expect(nginx.feed(*(f"{endpoint(port)} {location}" for port, location in zip(ports, locations))), "ok")
+        return ports
+
+    ports = start_instances()
     code, body = nginx.get("/status?client=52.5%2C13.4")
     (upstream,) = json.loads(body)["upstreams"]
     near, far = sorted(upstream["instances"], key=lambda one: -one["score"])
     expect((code, upstream["name"], near["address"]), (200, "routed", f"127.0.0.1:{ports[1]}"))
     assert near["distance_km"] < 5 and 800 < far["distance_km"] < 820, body
     expect(nginx.get("/status?client=moon")[0], 400)
+
+    for _ in range(5):
+        ports = start_instances()
+        slowest_s = dict.fromkeys(ports, 0)  # as the client sees it, which is an upper bound for nginx's figure
+        for port, location in [*zip(ports, locations)] * 3:
+            start = time.monotonic()
+            code, body = nginx.get("/routed", place=location)
+            assert code == 200 and (body == str(port) or slowest_s[port] > 0.01), f"{body} is far, and {port} is fast: {slowest_s}"
+            slowest_s[int(body)] = max(slowest_s[int(body)], time.monotonic() - start)
+
+    ports = start_instances()
+    expect(nginx.get("/routed", place=locations[1]), (200, str(ports[1])))
     slow = f"/routed/slow/{ports[0]}"
     expect(nginx.get(slow, place=locations[0]), (200, str(ports[0])))
     until("it is avoided", lambda: nginx.get(slow, place=locations[0]) == (200, str(ports[1])))
