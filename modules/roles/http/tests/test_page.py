@@ -188,7 +188,7 @@ def test_an_operator_can_diagnose_a_failure_by_keyboard(node, browser):
 
 @with_page(failing_canary)
 def test_a_failing_canary_is_shown_with_a_rollback_command(node, browser):
-    browser.until("!$('traffic').hidden")
+    browser.until(f"{READY} && !$('traffic').hidden")
     assert browser.text("#verdict") == "service web returns errors in version v2"
     assert re.search(r"v2\s+share 10%.*24.0/s.*48.0%.*112 ms", browser.text(".versions .failing"), re.S)
     assert browser.text(".rollback code") == "hivemind split web v1=100"
@@ -242,7 +242,7 @@ def company_with_split(node):
 
 @with_page(company_with_split)
 def test_traffic_splits_are_shown(node, browser):
-    browser.until("$('services-list')?.innerText.includes('split v1=90 v2=10')", 10)
+    browser.until(f"{READY} && $('services-list').innerText.includes('split v1=90 v2=10')")
     browser.until("document.body.innerText.includes('cart is split v1=90 v2=10')")
     for event in "mail in zone corp.internal has A 192.0.2.25", "virtual IP 10.0.0.9 of service cart is held by web-1":
         assert event in browser.text("#timeline")
@@ -258,7 +258,7 @@ def test_traffic_splits_are_shown(node, browser):
 
 @with_page(company_with_sites)
 def test_sites_and_vips_are_listed(node, browser):
-    browser.until("$('sites')?.hidden === false && !$('vips').hidden", 10)
+    browser.until(f"{READY} && !$('sites').hidden && !$('vips').hidden")
     until_march = "until 2027-03-01 00:00:00 UTC"
     assert read_table(browser, "sites") == [
         ["api.corp.internal", "available", "/ api 10.0.0.0/8", "site file", until_march],
@@ -444,7 +444,7 @@ def test_the_page_shows_older_nodes_and_unconfirmed_voters(node, browser):
 @with_page(company_with_sites)
 def test_the_page_works_without_an_optional_plugin(node, browser):
     """Other members have the role vip, but the node that serves the page lacks the module."""
-    browser.until("$('vips')?.hidden === false", 10)
+    browser.until(f"{READY} && !$('vips').hidden")
     del node.plugin_lists["/vip"]
     node.happen("user_event", "web-1", "deploy")
     browser.until("$('vips').hidden")
@@ -471,7 +471,7 @@ def test_the_timeline_counts_omitted_records(node, browser):
 
 @with_page(company)
 def test_reboot_is_not_a_failure(node, browser):
-    browser.until("$('link').innerText == 'live'")
+    browser.until(f"{READY} && $('link').innerText == 'live'")
     node.shut_down("web-2")
     # After a slow response, the page waits for up to 30 seconds before it reads the members again.
     browser.until("$('timeline').innerText.includes('web-2 was shut down') && $('legend').innerText.includes('1 stopped')", 40)
@@ -487,7 +487,7 @@ def test_event_that_arrives_twice_stays_in_the_timeline(node, browser):
     browser.until("$('link').innerText == 'live'")
     known = browser.run("newestIndex")
     node.shut_down("web-2")
-    browser.until("$('timeline').innerText.includes('web-2 was shut down')", 10)
+    browser.until("$('timeline').innerText.includes('web-2 was shut down')")
     browser.run(f"readEvents({known + 1}).then(show)")
     assert "web-2 was shut down" in browser.text("#timeline"), browser.text("#timeline")
 
@@ -645,7 +645,7 @@ def test_the_page_streams_events_after_authentication(node, browser):
 def test_the_page_handles_ten_thousand_members(node, browser):
     browser.until("$('members-count').innerText == '10,000'")
     browser.until("Number($('events-count').innerText.replace(',', '')) >= 5000")
-    assert "service-1: 1 of 103 instances unhealthy" in browser.text("#problems"), browser.text("#problems")
+    wait_for_text(browser, "problems", "service-1: 1 of 103 instances unhealthy")
     browser.call("Performance.enable", timeDomain="threadTicks")  # others may use the processor, too
 
     def used_ms():
