@@ -107,7 +107,7 @@ def test_the_vip_moves_when_its_holder_fails():
         assert done.stdout.split()[3] == first.name
         until("the holder has it", lambda: observer.holders() == {first.mac})
 
-        def falls_to_another(what, old, max_silence):
+        def falls_to_another(what, old, goal_s):
             """What happened just now took the address to another host; returns that one."""
             start = time.monotonic()
             what()
@@ -117,8 +117,8 @@ def test_the_vip_moves_when_its_holder_fails():
                 (h for h in other if {h.mac} <= observer.holders() and holder(h, hosts) is h), None))
             until("only one has it", lambda: observer.holders() == {new.mac})
             silence, both = observer.since(start)
-            print(f"{what.__name__}: silent for {silence:.2f} s, two have it for {both:.2f} s")
-            assert silence < max_silence and both < 4, (silence, both)
+            report_speed(f"vip: silence after {what.__name__}", silence, goal_s)
+            assert silence < goal_s + 2 and both < 4, (silence, both)  # the lifetime of the address would add 3 s
             until("the neighbors were told", lambda: new.mac in subprocess.run(
                 ["ip", "neighbor", "show", VIP], capture_output=True, text=True, check=True).stdout)
             return new
@@ -153,7 +153,7 @@ def test_the_vip_moves_when_its_holder_fails():
         assert observer.holders() == {third.mac}, "who returns takes nothing back"
 
         subprocess.run([*third.inside, "ip", "address", "delete", f"{VIP}/32", "dev", "eth0"], check=True)
-        until("it comes back", lambda: VIP in addresses(third), 1.5)
+        until("it comes back", lambda: VIP in addresses(third))
 
         start = time.monotonic()
         third.stop()

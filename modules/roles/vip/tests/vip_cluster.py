@@ -29,6 +29,7 @@ class Observer:
                          self.target)
         self.answers = []
         self.claims = []  # gratuitous ones
+        self.pauses = []  # (start, end) of each period in which this thread did not run, and so sent no request
         self.settled_at = 0  # when the last request was sent whose answers have all been read
         self.ends = False
         self.lets_go = False  # claims the address once, when a host asks who has it
@@ -39,8 +40,11 @@ class Observer:
     def run(self):
         last_request = 0
         while not self.ends:
-            if time.monotonic() >= last_request + 0.01:
-                last_request = time.monotonic()
+            now = time.monotonic()
+            if now >= last_request + 0.01:
+                if last_request and now > last_request + 0.05:
+                    self.pauses.append((last_request + 0.01, now))
+                last_request = now
                 self.socket.send(self.question)
             try:
                 packet = self.socket.recv(100)
@@ -79,15 +83,19 @@ class Observer:
         return {mac for when, mac in self.answers[-50:] if when > since}
 
     def since(self, start):
-        """The longest silence, and how long two machines had the address."""
-        answers = [answer for answer in self.answers if answer[0] >= start]
-        times = [start, *(when for when, _ in answers), time.monotonic()]
+        """The longest silence without the observer's own pauses, and how long two machines had the address."""
+        end = time.monotonic()
+        until("the observer has read all answers", lambda: self.settled_at > end)
+        answers = [answer for answer in self.answers if start <= answer[0] <= end]
+        times = [start, *(when for when, _ in answers), end]
+        pauses = [pause for pause in self.pauses if pause[1] > start]
         spans = {}
         for when, mac in answers:
             spans[mac] = (spans.get(mac, (when,))[0], when)
         ordered = sorted(spans.values())
         both = max((min(a[1], b[1]) - b[0] for a, b in zip(ordered, ordered[1:])), default=0)
-        return max(b - a for a, b in zip(times, times[1:])), max(both, 0)
+        silences = (b - a - sum(max(min(b, to) - max(a, since), 0) for since, to in pauses) for a, b in zip(times, times[1:]))
+        return max(silences), max(both, 0)
 
 
 def addresses(node):
