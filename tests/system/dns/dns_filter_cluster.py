@@ -55,6 +55,6 @@ def flood(server, question, count, silence=0.5):
                 assert lookup(server, WEB, A, source="127.1.0.1")[0] == NOERROR
         sock.settimeout(silence)
         with contextlib.suppress(TimeoutError):
-            while True:
+            while len(replies) < count:
                 replies.append(sock.recv(4096))
     return sent, replies

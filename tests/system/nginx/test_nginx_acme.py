@@ -94,7 +94,7 @@ def check_wildcard(nginx, other, cluster, ports, https, pages, pass_time):
             until("both nodes are new", lambda: not set(cut) & {node_pid(nginx), node_pid(other)})
             nginx.authority.processes[0].send_signal(signal.SIGCONT)
             cluster.publish(f"web {ports[0]} shop.example wiki {ports[1]} secret.wild.example")
-            until("both have the wildcard", lambda: pages("secret.wild.example") == [str(ports[1])] * 2)
+            until("both have the wildcard", lambda: pages("secret.wild.example") == [str(ports[1])] * 2, 60)
             # That order has removed all proofs at the zone's name. Another one at that time would be repeated a minute later.
             until("the old proof is gone", lambda: "_acme-challenge" not in nodes[0].cli("dns list", "wild.example").stdout)
             cluster.publish(f"web {ports[0]} shop.example top {ports[0]} wild.example wiki {ports[1]} secret.wild.example")

@@ -230,8 +230,9 @@ def test_simultaneous_drains_do_not_all_succeed_in_an_outage_of_the_split(shop):
 def test_the_drain_of_an_absent_instance_is_listed_and_can_end(shop):
     port = shop.ports[0]
     for name in "web", "api":
-        shop.change(f"announce {name} {port} --ttl 1s")
+        shop.change(f"announce {name} {port} --ttl 1h")
         shop.change(f"drain {name}")
+        shop.node.cli("announce", name, port, "--ttl", "1s")  # the instance can expire before the command has ended
     until("both have expired", lambda: not shop.node.json("services"))
     assert f"`hivemind undrain web {port}`" in shop.refuse("undrain")
     assert shop.node.cli("undrain", "web", str(shop.ports[1])).returncode == 3

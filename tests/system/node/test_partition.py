@@ -90,14 +90,14 @@ def test_a_partitioned_dns_server_does_not_report_an_edit_as_unchanged():
             for (name, role, text), netns in zip([
                 ("c1", "control", "control: {bootstrap: true}\n"), ("d1", "dns", zone), ("d2", "dns", zone)], net.namespaces)]
 
-        def change(node, *words):
-            return node.cli(f"dns {words[0]}", *words[1:], "--timeout", "1s").returncode
+        def change(node, *words, timeout="20s"):
+            return node.cli(f"dns {words[0]}", *words[1:], "--timeout", timeout).returncode
         for node, netns in zip((control, one, other), net.namespaces):
             node.inside = netns.inside
             node.start()
             until(f"{node.name} is ready", node.is_healthy)
             if node is control:
-                assert change(control, "remove", "home.arpa", "new") == 4, "nobody knows what there is"
+                assert change(control, "remove", "home.arpa", "new", timeout="1s") == 4, "nobody knows what there is"
         assert change(one, "key add", "admin") == 0
         secret = one.json("dns key export", "admin")["secret"]
 
@@ -112,8 +112,8 @@ def test_a_partitioned_dns_server_does_not_report_an_edit_as_unchanged():
         net.cut([(0, 2), (1, 2), (2, 0), (2, 1)])
         assert change(one, "remove", "home.arpa", "old") == 0
         assert change(one, "add", "home.arpa", "new", *record) == 0
-        assert change(other, "add", "home.arpa", "old", *record) == 5, "it is not there any more"
-        assert change(other, "remove", "home.arpa", "new") == 5, "it is there"
+        assert change(other, "add", "home.arpa", "old", *record, timeout="1s") == 5, "it is not there any more"
+        assert change(other, "remove", "home.arpa", "new", timeout="1s") == 5, "it is there"
         assert delete("new") == "SERVFAIL"
         net.heal()
         until("it is well", other.is_healthy)

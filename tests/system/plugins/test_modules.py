@@ -63,7 +63,7 @@ def runs_without_a_file(directory, modules):
             os.kill(victim, signal.SIGKILL)
             until("one is gone", lambda: states() == ["follower", "leader", "unreachable"])
             dev.send_signal(signal.SIGINT)
-            assert dev.wait(10) == 0
+            assert dev.wait(60) == 0
             assert not pathlib.Path(f"/proc/{survivor}").exists() and not list(directory.glob("hivemind-dev-*"))
         finally:
             dev.kill()

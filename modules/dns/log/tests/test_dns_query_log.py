@@ -4,7 +4,7 @@ import contextlib
 import re
 import socket
 
-from cluster import Cluster, until
+from cluster import DEADLINE_S, Cluster, until
 from dns_filter_cluster import WEB, Servers
 from dnsquery import A, NXDOMAIN, TXT, lookup, query, send
 
@@ -33,20 +33,21 @@ def test_log_reports_what_was_sent():
     with Cluster() as cluster:
         one = Servers(cluster, [limit, "log: {}"], ["log: {}", limit]).wait(source="127.1.0.1")
         for node, server in zip(one.nodes, one.servers):
+            def logged(log=node.log):
+                answers = re.findall(r'name="n\d+\.corp.* answer=(\S+) records=0 ', log.read_text())
+                return len(answers) == 100 and {answer: answers.count(answer) for answer in set(answers)}
+
             with socket.socket(type=socket.SOCK_DGRAM) as sock:
                 sock.connect(server)
                 for i in range(100):
                     sock.send(query(f"n{i}.corp.internal", A))
+                counts = until("all are logged", logged)
+                sock.settimeout(DEADLINE_S)
+                replies = [sock.recv(4096) for _ in range(100 - counts.get("none", 0))]
                 sock.settimeout(0.5)
-                replies = []
                 with contextlib.suppress(TimeoutError):
                     while True:
                         replies.append(sock.recv(4096))
             cut = sum(1 for reply in replies if reply[2] & 2)
             sent = {"NXDOMAIN": len(replies) - cut, "truncated": cut, "none": 100 - len(replies)}
-            assert all(sent.values()), sent
-
-            def logged(log=node.log):
-                answers = re.findall(r'name="n\d+\.corp.* answer=(\S+) records=0 ', log.read_text())
-                return len(answers) == 100 and {answer: answers.count(answer) for answer in set(answers)}
-            assert until("all are logged", logged) == sent
+            assert all(sent.values()) and counts == sent, (counts, sent)

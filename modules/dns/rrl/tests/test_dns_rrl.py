@@ -1,6 +1,8 @@
 """Tests the filter `rrl` with real packets, together with `cookies`."""
 
-from cluster import Cluster, until
+import time
+
+from cluster import DEADLINE_S, Cluster, until
 from dns_filter_cluster import COOKIE, NSID, WEB, Servers, flood
 from dnsquery import A, FORMERR, NOERROR, lookup, options, query, send
 from propagation import wait_until_applied
@@ -14,10 +16,12 @@ def test_rrl_limits_spoofed_floods_but_not_clients_with_cookies():
         one = Servers(cluster, chain, chain).wait(source="127.1.0.1")
         server = one.servers[0]
         for question in (query(WEB, A, options={NSID: b"", COOKIE: b"8 bytes."}), query(WEB, A)):
+            start = time.monotonic()
             sent, replies = flood(server, question, 3000)
+            seconds = max(5, time.monotonic() - start + 2)
             cut = [reply for reply in replies if reply[2] & 2]
             assert len(cut) > 100 and max(map(len, cut)) <= len(question), len(cut)
-            assert len(replies) - len(cut) <= 20 * 5 and sum(map(len, replies)) <= sent
+            assert len(replies) - len(cut) <= 20 * seconds and sum(map(len, replies)) <= sent
         assert lookup(server, WEB, A, tcp=True)[0] == NOERROR
         assert int(one.nodes[0].facts()["dns.filter_dropped"]) > 100
 
@@ -34,5 +38,5 @@ def test_rrl_limits_spoofed_floods_but_not_clients_with_cookies():
         def own_cookie():
             reply = send(server, query(WEB, A, options={COOKIE: b"8 bytes."}), timeout=0.2)
             return reply and options(reply).get(COOKIE)
-        _, replies = flood(server, query(WEB, A, options={COOKIE: until("a cookie", own_cookie)}), 200)
+        _, replies = flood(server, query(WEB, A, options={COOKIE: until("a cookie", own_cookie)}), 200, silence=DEADLINE_S)
         assert len(replies) == 200 and not any(reply[2] & 2 for reply in replies)

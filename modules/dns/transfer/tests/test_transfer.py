@@ -465,6 +465,7 @@ def test_a_server_transfers_its_zone_right_after_a_pause():
         until("it is ready", first.is_healthy)
         node = cluster.add("d1", port, "dns", f"join: ['127.0.0.1:{control}']\ndns: {{listen: ['127.0.0.1:{dns}'], "
                            f"threads: 1, zones: [{{name: {ZONE}, transfer: {{to: [127.0.0.1]}}}}]}}\n").start()
+        until("it has joined", lambda: "d1" in first.members())
         until("it is transferred", lambda: transferred(dns), seconds=8)
         node.signal(signal.SIGSTOP)
         until("it is removed", lambda: "d1" not in first.members())

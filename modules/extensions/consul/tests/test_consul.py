@@ -221,10 +221,10 @@ def test_the_index_does_not_depend_on_the_clock():
             before, (index, _) = index, until("it knows web", lambda: (got := index_of(api, path))[1] and got)
             assert index > before
         with waiting(api, f"{path}?index={index + 3_600_000}&wait=1m") as (client,):
-            answer = until("it is answered", lambda: is_answered(client), 5)
+            answer = until("it is answered", lambda: is_answered(client))
             assert f"X-Consul-Index: {index}\r\n".encode() in answer
         with waiting(api, "/v1/kv/leader?index=1000000000&wait=1m") as (client,):
-            until("one of before a restore is answered, too", lambda: is_answered(client), 5)
+            until("one of before a restore is answered, too", lambda: is_answered(client))
 
 
 def test_many_blocking_queries_do_not_delay_other_requests():

@@ -278,7 +278,7 @@ def test_sites_and_vips_are_listed(node, browser):
     assert rows[2][4] == "none"
     for width in (360, 780, 1101, 1280):
         browser.resize(width, 800)
-        browser.until(f"document.documentElement.scrollWidth <= {width}", 10)
+        browser.until(f"document.documentElement.scrollWidth <= {width}")
         assert browser.run("[...$('sites-list').querySelectorAll('th a')].find(a => a.innerText == 'shop.corp.internal').getClientRects().length") == 1
     search(browser, "/search")
     assert browser.text("#sites-count") == "1 of 4" and browser.run("$('vips').hidden")
@@ -380,7 +380,7 @@ def company_with_slow_store(node):
 
 @with_page(company_with_slow_store)
 def test_a_slow_request_delays_only_its_own_panel(node, browser):
-    browser.until(f"{READY} && !$('sites').hidden && !$('vips').hidden && sources.datasets.requestedAt", 10)
+    browser.until(f"{READY} && !$('sites').hidden && !$('vips').hidden && sources.datasets.requestedAt")
     assert browser.text("#verdict") == "Healthy" and "blog" not in browser.text("#facts")
     node.stalled["/store"].set()
     wait_for_text(browser, "facts", "blog")

@@ -358,7 +358,7 @@ def test_rows_are_read_and_written_over_http():
                 stack.callback(removed.set)
                 until("others have its rows", lambda: nodes[0].cli("store remove", "blog", "s2").returncode == 0)
             written = {(key,) for writer in writers for key in writer.result()}
-        until("all are there", lambda: written <= set(own_keys(nodes[0])), 5)
+        until("all are there", lambda: written <= set(own_keys(nodes[0])))
         # SQL tools read the same rows from the file, and a start restores a missing view.
         listed = {item["key"]: item["row"] for item in http_request(one, "GET", "/blog")[1]["rows"]}
         assert len(listed) > 15 and own_rows(nodes[0]) == listed

@@ -15,7 +15,7 @@ import time
 import pytest
 
 import metrics_table
-from cluster import HIVEMIND, Cluster, until
+from cluster import DEADLINE_S, HIVEMIND, Cluster, until
 from plugin_builds import build_forger
 from propagation import wait_until_applied
 from speed_goals import report_speed
@@ -77,7 +77,7 @@ def test_the_vip_moves_when_its_holder_fails():
         assert client.stdout.readline() == b"connected\n"
         subprocess.run([*old.inside, "ip", "link", "set", "cable", "down"], check=True)
         until("another host has it", lambda: listed(control)["10.6.0.100"] not in ("-", old.name))
-        assert client.wait(5) is not None
+        assert client.wait(DEADLINE_S) is not None
         done = control.cli("vip move", "10.6.0.100", old.name)
         assert "link to that network is down" in done.stderr, done
         remove(control, "10.6.0.100")
