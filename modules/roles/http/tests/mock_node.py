@@ -35,6 +35,8 @@ class Mock(http.server.ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}/"
         self.streams, self.token, self.silent = streams, token, False
         self.readers = []
+        self.instances_by_host = {}  # the entries of `services`
+        self.announced = {}  # host: the states in its last event
         self.events, self.members, self.services = [], [], []
         self.zones = [{"zone": "corp.internal", "index": 9,
                        "configured_by": [{"node": "dns-1", "failed": False}, {"node": "dns-2", "failed": False}]}]
@@ -85,16 +87,16 @@ class Mock(http.server.ThreadingHTTPServer):
     def serve(self, service, host, addr, reason="", served=True, health="passing", ago_s=3500.0):
         self.services.append({"service": service, "host": host, "addr": addr, "weight": 1, "health": health,
                               "served": served, "reason": reason})
+        self.instances_by_host.setdefault(host, []).append(self.services[-1])
         self.emit_service_events(host, ago_s)
 
     def emit_service_events(self, host, ago_s):
         states = {}
-        for one in self.services:
-            if one["host"] == host:
-                state = {"passing": "healthy", "unknown": "waiting", "failing": "failing"}[one["health"]]
-                is_draining = one["reason"] == "draining" and state != "failing"
-                states[f"{one['service']}:{one['addr'].rsplit(':', 1)[1]}"] = "draining" if is_draining else state
-        before = next((one["details"]["services"] for one in reversed(self.events) if (one["kind"], one["host"]) == ("host_changed", host)), {})
+        for one in self.instances_by_host[host]:
+            state = {"passing": "healthy", "unknown": "waiting", "failing": "failing"}[one["health"]]
+            is_draining = one["reason"] == "draining" and state != "failing"
+            states[f"{one['service']}:{one['addr'].rsplit(':', 1)[1]}"] = "draining" if is_draining else state
+        before, self.announced[host] = self.announced.get(host, {}), states
         changes = [{"to": state, "text": f"{instance} on {host}: {before.get(instance, 'new')} -> {state}"}
                    for instance, state in states.items() if before.get(instance) != state]
         self.happen("host_changed", host, f"{host} has the services {', '.join(states)}", ago_s, details={"services": states, "changes": changes})
@@ -116,6 +118,7 @@ class Mock(http.server.ThreadingHTTPServer):
         self.missing.append({"name": name, "addr": member["addr"], "roles": member["roles"], "severity": severity, "stopped": severity == "info",
                              "services": [one["service"] for one in self.services if one["host"] == name], "time_ms": int((time.time() - ago_s) * 1000)})
         self.services = [one for one in self.services if one["host"] != name]
+        self.instances_by_host.pop(name, None)
 
     def fail(self, name, ago_s=0.0):
         gone = next(m for m in self.members if m["name"] == name)
