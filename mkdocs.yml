@@ -91,7 +91,6 @@ nav:
           - nginx in a container: how-to/nginx-in-a-container.md
           - Add to an existing nginx: how-to/existing-nginx.md
           - Rolling upgrade: how-to/rolling-upgrade.md
-          - Upgrade to 3.0: how-to/upgrade-to-3.0.md
           - Upgrade nginx: how-to/upgrade-nginx.md
           - Uninstall: how-to/uninstall.md
       - Monitoring and troubleshooting:

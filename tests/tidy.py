@@ -216,7 +216,7 @@ PLUGIN_WORD_EXCEPTIONS = {
 }
 PLUGIN_WORD_EXCEPTIONS_MAX = 12
 
-# Program logic reads codes, not sentences. Only this file decodes the phrases of release 2.1.
+# Program logic reads codes, not sentences. Only this file decodes the phrases of release 3.0.
 PHRASE_DECODERS = "core/wire/legacy_phrases."
 # A call that searches or compares text: functions of libc and nginx, and helpers with the usual names.
 TEXT_SEARCH = re.compile(r"\b(\w*str[nl]?(?:case)?(?:strn?|cmp)|\w*mem(?:mem|cmp)|sscanf|fnmatch|hm_text_is|hm_bytes_equal"

@@ -4,8 +4,6 @@
 #include "core/node/runtime/io_queue.h"
 #include "core/private_api/notice_calls.h"
 #include "core/service/site_declaration.h"
-#include "core/state/membership/feature_hold.h"
-#include "core/wire/feature.h"
 #include "core/wire/role_request.h"
 
 #include <string.h>
@@ -74,12 +72,6 @@ void hm_module_set_notice_flush(struct hm_module_ctx *ctx, void (*flush)(struct 
 bool hm_notice_is_outdated_by(const struct hm_change_note *note)
 {
     return note->kind == HM_CHANGE_RECORD && hm_name_is(&note->scope, HM_SCOPE_SITES);
-}
-
-bool hm_module_member_has_notices(const struct hm_module_ctx *ctx, const struct hm_id *id)
-{
-    const struct hm_member *member = hm_members_find(&ctx->node->view->members, id);
-    return member && hm_member_supported_level(member) >= HM_FEATURE_3_0;
 }
 
 void hm_notices_clear(struct hm_node *node)

@@ -14,6 +14,3 @@ void hm_module_raise_notice(struct hm_module_ctx *ctx, const struct hm_notice *n
 void hm_module_set_notice_flush(struct hm_module_ctx *ctx, void (*flush)(struct hm_module_ctx *));
 /* Returns true for the change of a declared site. */
 [[nodiscard]] bool hm_notice_is_outdated_by(const struct hm_change_note *note);
-/* Returns true if the member's release answers HM_NOTICES_REQUEST. */
-[[nodiscard]] bool hm_module_member_has_notices(const struct hm_module_ctx *ctx,
-                                                const struct hm_id *id);

@@ -1,4 +1,4 @@
-/* Phrases that are wire format: nodes or commands of release 2.1 send them without a code, or
+/* Phrases that are wire format: nodes or commands of release 3.0 send them without a code, or
  * search for them, and the stored record of a certificate order contains one. They must not change,
  * and tests/unit/wire/test_legacy_phrases.c pins them.
  *

@@ -4,14 +4,11 @@
 #pragma once
 
 enum hm_site_request {
-    /* The numbers 64 and 65 were requests of release 1.3, and must not be reused. */
+    /* The numbers 64, 65 and 71 were requests of earlier releases, and must not be reused. */
 
     /* The body is "SERVICE NAME..", with at most twice HM_VHOSTS_MAX names. Fails with HM_NOT_FOUND
      * unless all names are declared for the service. */
     HM_SITE_REQUEST_CHECK_NAMES = 67,
-    /* Like HM_SITE_REQUEST_LIST, but fails with HM_WRONG_FEATURE if the page needs a newer message
-     * than sites_page_2_0. */
-    HM_SITE_REQUEST_LIST_2_0 = 71,
     /* The body is a sites_command. Returns a message sites_report, also if the change is
      * refused or is not committed in time. The request itself fails if it is malformed or not
      * authorized, if the node does not have the cluster's state, or if a DNS server or nginx runs
@@ -19,7 +16,7 @@ enum hm_site_request {
      *
      * A command without changes is also committed. Afterward, the listing of the same control node
      * reflects all earlier changes. */
-    HM_SITE_REQUEST_CHANGE,
+    HM_SITE_REQUEST_CHANGE = 72,
     /* The body is a sites_command, and the request fails like HM_SITE_REQUEST_CHANGE.
      * Changes nothing, and returns a JSON object with the arrays `effects` and `warnings` of POST
      * /sites. For a refused change, the object instead has `status`, `reason`, and `change`, which

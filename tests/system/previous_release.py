@@ -17,10 +17,6 @@ from requirements import require, skip
 VERSION = "3.0.0"
 COMMIT = "c67a2ac18c73832d71fef8be01bc5ca5ca31557b"
 FEATURE_LEVEL = 13
-# Completes debian/rules of that release. Otherwise dpkg-shlibdeps finds the libgcc_s of a GCC that belongs to no Debian package.
-EXTRA_RULES = """override_dh_shlibdeps:
-\tdh_shlibdeps -l/lib/$(shell dpkg-architecture -qDEB_HOST_MULTIARCH)
-"""
 
 
 def read_build_option(name):
@@ -79,11 +75,9 @@ def build_packages():
             incomplete.mkdir(exist_ok=True)
             run_build_command(tree, "meson", "configure", "build", "-Dprefix=/usr", f"-Dlibdir={read_build_option('libdir')}")
             run_build_command(tree, "ninja", "-C", "build", "product")
-            extra_rules = tree / "extra_rules.mk"
-            extra_rules.write_text(EXTRA_RULES)
             for target in "clean", "binary":
                 run_build_command(tree, "debian/rules", target, HIVEMIND_BUILD=str(directory), HIVEMIND_DEBS=str(incomplete),
-                                  DEB_BUILD_OPTIONS="noautodbgsym", MAKEFILES=str(extra_rules))
+                                  DEB_BUILD_OPTIONS="noautodbgsym")
             incomplete.rename(packages)
     return packages
 

@@ -13,8 +13,6 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/roles.h"
 #include "core/service/host_config.h"
-#include "core/state/membership/feature_hold.h"
-#include "core/wire/feature.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -211,12 +209,11 @@ static void query_version(struct hm_node *node, struct hm_change_wait *wait, siz
                           const struct hm_member *member)
 {
     struct awaited_consumer *consumer = &HM_APPEND(wait->awaited, wait->awaited_count);
-    *consumer = (struct awaited_consumer){.role = role,
-                                          .name = member->name,
-                                          .peer = {member->id, member->addr},
-                                          .awaits_grants =
-                                              wait->is_announcement && !wait->refused[0] &&
-                                              hm_member_supported_level(member) >= HM_FEATURE_3_0};
+    *consumer =
+        (struct awaited_consumer){.role = role,
+                                  .name = member->name,
+                                  .peer = {member->id, member->addr},
+                                  .awaits_grants = wait->is_announcement && !wait->refused[0]};
     send_query(node, wait, consumer);
 }
 

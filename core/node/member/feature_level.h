@@ -7,7 +7,7 @@
  * decreases while the node is a member. */
 uint32_t hm_feature_level(const struct hm_node *node);
 /* Logs a warning if a control node's committed level is below HM_FEATURE_PEER_OLDEST. The backups
- * and journals that release 2.0 wrote have such a level, 10 or 11. Call this only after the node
+ * and journals of releases 2.0 and 2.1 have such a level, 10 to 12. Call this only after the node
  * has caught up, because the journal of a finalized cluster can begin at that level. */
 void hm_feature_level_warn_if_unsupported(struct hm_node *node);
 /* Call this when a member has joined, changed or been removed. The last member with an older

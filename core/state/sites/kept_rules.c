@@ -1,8 +1,6 @@
 #include "core/state/sites/kept_rules.h"
 
 #include "core/service/traffic_split.h"
-#include "core/state/membership/feature_hold.h"
-#include "core/wire/feature.h"
 
 #include <hivemind/sites.h>
 
@@ -224,8 +222,7 @@ void hm_kept_reports_merge(struct hm_kept_report *merged, const struct hm_record
 
 bool hm_kept_report_is_due(const struct hm_records *records, const struct hm_member *member)
 {
-    if (!hm_member_has_role(member, HM_NGINX_ROLE) ||
-        hm_member_supported_level(member) < HM_FEATURE_3_0) {
+    if (!hm_member_has_role(member, HM_NGINX_ROLE)) {
         return false;
     }
     const uint64_t generation = hm_restore_marker_newest(records).generation;

@@ -2,8 +2,6 @@
  * client can cause a notice. */
 #include "modules/commands/doctor/notices.h"
 
-#include "core/state/membership/feature_hold.h"
-#include "core/wire/feature.h"
 #include "core/wire/notice.h"
 #include "modules/commands/doctor/checks.h"
 
@@ -12,42 +10,17 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static bool has_notices(const struct hm_member_view *view)
-{
-    return hm_member_supported_level(&view->member) >= HM_FEATURE_3_0;
-}
-
-/* Chooses a control node whose release collects notices. `out` stays unset if any control node
- * will do. Returns false if there is no such node. */
-static bool choose_collector(struct hm_doctor *doctor, struct hm_id *out)
-{
-    const struct hm_message query =
-        HM_MSG(members_query, .role = hm_name_of("control"), .all = true);
-    struct hm_message reply;
-    if (!hm_doctor_query(doctor, &query, HM_MSG_members_reply, &reply)) {
-        return false;
-    }
-    const struct hm_member_view *members = reply.members_reply.members;
-    size_t count = reply.members_reply.members_count;
-    const struct hm_member_view *upgraded = HM_FIND(members, count, one, has_notices(one));
-    if (upgraded && HM_FIND(members, count, one, !has_notices(one))) {
-        *out = upgraded->member.id;
-    }
-    return upgraded != nullptr;
-}
-
 void hm_check_notices(struct hm_doctor *doctor)
 {
-    struct hm_message query =
+    const struct hm_message query =
         HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_NOTICES_COLLECT_REQUEST,
                .timeout_ms = hm_doctor_role_timeout_ms(doctor));
     struct hm_message reply;
     if (!doctor->has_control || doctor->control.status != HM_OK) {
         return; /* other checks report a control plane that is unavailable */
     }
-    if (!choose_collector(doctor, &query.role_call.node) ||
-        !hm_doctor_query(doctor, &query, HM_MSG_answer, &reply) || reply.answer.status != HM_OK) {
-        hm_doctor_skip(doctor, "no control node of release 3.0 or later has collected the notices; "
+    if (!hm_doctor_query(doctor, &query, HM_MSG_answer, &reply) || reply.answer.status != HM_OK) {
+        hm_doctor_skip(doctor, "no control node has collected the notices; "
                                "search the nodes' logs for msg=\"notice\"");
         return;
     }

@@ -5,23 +5,14 @@
 
 static constexpr size_t PAGES_MAX = 64;
 
-/* A control node of release 2.1 has only the second request. */
 static bool query_page(struct hm_doctor *doctor, struct hm_bytes after, struct hm_sites_page *page)
 {
-    static const uint32_t numbers[] = {HM_SITE_REQUEST_LIST, HM_SITE_REQUEST_LIST_2_0};
-    HM_EACH(numbers, HM_COUNT(numbers), number) {
-        struct hm_message reply = {};
-        const struct hm_message query =
-            HM_MSG(role_call, .role = hm_name_of("control"), .number = *number,
-                   .timeout_ms = hm_doctor_role_timeout_ms(doctor), .body = after);
-        if (hm_doctor_query(doctor, &query, HM_MSG_answer, &reply)) {
-            return hm_sites_page_decode(reply.answer.data, &doctor->arena, page) == HM_OK;
-        }
-        if (reply.kind != HM_MSG_answer || reply.answer.status != HM_WRONG_FEATURE) {
-            break;
-        }
-    }
-    return false;
+    struct hm_message reply;
+    const struct hm_message query =
+        HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SITE_REQUEST_LIST,
+               .timeout_ms = hm_doctor_role_timeout_ms(doctor), .body = after);
+    return hm_doctor_query(doctor, &query, HM_MSG_answer, &reply) &&
+           hm_sites_page_decode(reply.answer.data, &doctor->arena, page) == HM_OK;
 }
 
 static bool read_next_page(struct hm_site_reader *reader)

@@ -87,7 +87,6 @@ static void begin_round(struct hm_notice_collector *collector, const struct hm_m
     for (size_t cursor = 0; (member = hm_module_next_member(ctx, &cursor));) {
         HM_EACH(hm_notice_rules, HM_NOTICE_RULE_COUNT, row) {
             if (hm_module_member_has_role(member, row->role) && is_first_rule_of_role(row) &&
-                hm_module_member_has_notices(ctx, &member->id) &&
                 may_have_notices(ctx, member, row->role)) {
                 hm_nginx_fanout_add(&collector->fanout, member, row->role);
             }

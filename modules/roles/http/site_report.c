@@ -4,7 +4,6 @@
 #include "core/programs/hivemind/problems/paused_services.h"
 #include "core/service/availability_text.h"
 #include "modules/roles/http/site_certificates.h"
-#include "modules/sites/files/guard_support.h"
 
 #include <hivemind/json.h>
 
@@ -87,7 +86,6 @@ void hm_site_report_fini(struct hm_site_report *report)
     json_decref(report->errors);
     json_decref(report->pauses);
     json_decref(report->certificates);
-    hm_buf_fini(&report->guard_warning);
     hm_arena_fini(&report->arena);
 }
 
@@ -140,9 +138,6 @@ void hm_site_report_add_survey(struct hm_site_report *report, struct hm_cluster_
 {
     const struct hm_bytes errors = survey->service_errors;
     report->proxies = hm_proxy_state_find(survey, now_ms);
-    bool has_all_members = survey->control.reporter.size > 0 && !survey->errors[HM_SURVEY_MEMBERS];
-    hm_guard_support_read_members(has_all_members ? &survey->members : nullptr,
-                                  &report->guard_warning);
     report->has_instances = !survey->errors[HM_SURVEY_SERVICES];
     report->pauses = json_incref(survey->pauses);
     report->errors =
@@ -312,10 +307,7 @@ json_t *hm_site_report_describe(const struct hm_site_report *report,
         hm_site_certificates_describe(report->certificates, entry->site.name, now_ms);
     json_t *json = describe_state(judge_site(report, entry, &rules, certificate));
     json_object_set_new(json, "certificate", certificate);
-    json_object_set_new(json, "guard_warning",
-                        hm_guard_support_is_needed(&rules, report->guards)
-                            ? hm_json_text(hm_buf_view(&report->guard_warning))
-                            : json_string(""));
+    json_object_set_new(json, "guard_warning", json_string(""));
     json_object_update_new(json,
                            json_pack("{s:o, s:s, s:b, s:o}", "name", hm_json_text(entry->site.name),
                                      "source", hm_site_source_name(entry->source), "private_name",

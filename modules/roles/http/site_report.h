@@ -17,10 +17,9 @@ struct hm_site_report {
     json_t *instances; /* maps the site's services to their instances that serve the site */
     /* From hm_site_report_add_survey: */
     enum hm_proxy_state proxies;
-    bool has_instances;          /* the listing of the instances was complete */
-    json_t *errors;              /* the reply to HM_TRAFFIC_REQUEST_ERRORS, or null */
-    json_t *pauses;              /* those of the survey; may be NULL */
-    struct hm_buf guard_warning; /* of guard_support.h */
+    bool has_instances; /* the listing of the instances was complete */
+    json_t *errors;     /* the reply to HM_TRAFFIC_REQUEST_ERRORS, or null */
+    json_t *pauses;     /* those of the survey; may be NULL */
     /* Set by the caller, and owned by the report: */
     json_t *certificates; /* of hm_site_certificates_read; null: unknown */
     struct hm_arena arena;
@@ -35,9 +34,9 @@ void hm_site_report_add_page(struct hm_site_report *report, const struct hm_inst
 /* Adds the rest of the cluster's state, from a survey that is complete at `now_ms` (Unix time). */
 void hm_site_report_add_survey(struct hm_site_report *report, struct hm_cluster_survey *survey,
                                uint64_t now_ms);
-/* Returns a new object with the `severity`, `state`, `certificate` and `guard_warning` of a site at
- * `now_ms` (Unix time), and with `paths`, which has the service, clients, login, users and state of
- * "/" and of each route or guard. */
+/* Returns a new object with the `severity`, `state` and `certificate` of a site at `now_ms` (Unix
+ * time), and with `paths`, which has the service, clients, login, users and state of "/" and of
+ * each route or guard. */
 json_t *hm_site_report_describe(const struct hm_site_report *report,
                                 const struct hm_listed_site *entry, uint64_t now_ms);
 /* Also accepts a zeroed struct. */

@@ -2,7 +2,6 @@
 #include "modules/roles/http/route_table.h"
 
 #include "modules/roles/http/api.h"
-#include "modules/sites/files/guard_support.h"
 #include "modules/sites/files/site_operation.h"
 
 /* Each request holds the list of all sites. Readers cannot take the places of writers. */
@@ -96,15 +95,6 @@ static void respond_result(struct hm_http_call *call, struct hm_site_operation *
     hm_http_respond(call, is_pending ? 202 : 200, json_incref(result));
 }
 
-/* Completes the list of sites with the reply to hm_guard_support_make_query. */
-static void add_guard_warning(struct hm_site_operation *operation, const struct hm_message *reply)
-{
-    HM_LOCAL(hm_buf, warning);
-    hm_guard_support_read_members(
-        reply->kind == HM_MSG_members_reply ? &reply->members_reply : nullptr, &warning);
-    hm_guard_support_add_warning(&operation->inventory, hm_buf_text(&warning), operation->result);
-}
-
 static void handle_verb(struct hm_http_call *call, const struct hm_message *reply,
                         enum hm_site_verb verb)
 {
@@ -113,21 +103,12 @@ static void handle_verb(struct hm_http_call *call, const struct hm_message *repl
     }
     struct site_request *request = call->own;
     struct hm_site_query query;
-    if (reply && request->operation.step == HM_SITE_STEP_DONE) {
-        add_guard_warning(&request->operation, reply);
-        respond_result(call, &request->operation);
-        return;
-    }
     if (reply) {
         HM_ASSERT(reply->kind == HM_MSG_answer);
         hm_site_operation_input(&request->operation, &reply->answer);
     }
     if (hm_site_operation_next(&request->operation, &query)) {
         hm_http_query_role(call, "control", query.number, query.body, query.wait_ms);
-    } else if (verb == HM_SITE_VERB_LIST && request->operation.status == HM_OK &&
-               hm_guard_support_is_needed_by_any(&request->operation.inventory)) {
-        const struct hm_message members = hm_guard_support_make_query();
-        hm_http_query(call, &members, 0);
     } else {
         respond_result(call, &request->operation);
     }
@@ -193,8 +174,7 @@ const struct hm_http_route hm_http_get_sites = {
             "nginx admits after it has combined all allowlists. For a name without rules, `allow` "
             "has the clients that the guards of its service admit to /, and `guards` has the "
             "`prefix` and `clients` of each other guard. `private_name` is true if the name also "
-            "refuses public peers. Unless `guard_warning` is empty, an nginx of an older release "
-            "may enforce none of these restrictions",
+            "refuses public peers. `guard_warning` is always empty",
     .handle = get_sites,
     .example = "$URL/sites",
     .answer = "[{" EXAMPLE_RULES(

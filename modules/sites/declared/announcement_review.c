@@ -6,7 +6,6 @@
 #include "core/state/sites/declared_guards.h"
 #include "core/state/sites/declared_sites.h"
 #include "core/wire/setting_review.h"
-#include "modules/sites/files/guard_support.h"
 #include "modules/sites/files/site_file.h"
 
 #include <hivemind/records.h>
@@ -38,7 +37,6 @@ static void review_names(const struct hm_view *view, const struct hm_service *in
                          struct hm_buf *out)
 {
     const struct hm_records *records = &view->records;
-    bool has_guards = false;
     HM_LOCAL(hm_guard_cache, guards);
     for (uint32_t i = 0; i < instance->vhosts_count && out->size < REPLY_BYTES_MAX; i++) {
         HM_LOCAL(hm_arena, arena);
@@ -47,8 +45,6 @@ static void review_names(const struct hm_view *view, const struct hm_service *in
         if (!find_served_rules(records, instance, name, &arena, &rules)) {
             continue;
         }
-        has_guards |= rules.source.size == 0 &&
-                      hm_guard_cache_find(&guards, records, &instance->name).size > 0;
         if (rules.target.size) {
             hm_buf_printf(out,
                           "%.*s is declared as a redirect to %.*s, so no instance receives its "
@@ -65,10 +61,6 @@ static void review_names(const struct hm_view *view, const struct hm_service *in
                           "(see `hivemind help declared-sites`)\n",
                           HM_TEXT(name), instance->name.text);
         }
-    }
-    if (has_guards &&
-        hm_guard_support_write_warning(view->members.items, view->members.count, out)) {
-        hm_put_u8(out, '\n');
     }
 }
 

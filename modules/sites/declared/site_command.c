@@ -5,7 +5,6 @@
 #include "core/programs/hivemind/framework/reviews.h"
 #include "modules/sites/commands.h"
 #include "modules/sites/declared/site_arguments.h"
-#include "modules/sites/files/guard_support.h"
 #include "modules/sites/files/redirect_loops.h"
 #include "modules/sites/files/site_operation.h"
 #include "modules/sites/nginx_report.h"
@@ -378,16 +377,6 @@ static void add_rows(struct hm_cli *cli, const struct hm_site_inventory *invento
     }
 }
 
-static void query_guard_warning(struct hm_client *client, struct hm_buf *warning)
-{
-    HM_LOCAL(hm_arena, arena);
-    const struct hm_message query = hm_guard_support_make_query();
-    struct hm_message reply;
-    enum hm_status status = hm_control_request(&client->control, &query, client->timeout_ms,
-                                               HM_MSG_members_reply, &arena, &reply);
-    hm_guard_support_read_members(status == HM_OK ? &reply.members_reply : nullptr, warning);
-}
-
 static bool refuses_public_peers(const struct hm_site_inventory *inventory,
                                  const struct hm_listed_site *entry)
 {
@@ -420,12 +409,7 @@ static int run_list(struct hm_cli *cli)
     if (code != EXIT_OK) {
         return code;
     }
-    HM_LOCAL(hm_buf, warning);
-    if (hm_guard_support_is_needed_by_any(inventory)) {
-        query_guard_warning(&cli->invocation->client, &warning);
-    }
     if (prints_json(cli)) {
-        hm_guard_support_add_warning(inventory, hm_buf_text(&warning), operation.result);
         hm_json_print(json_incref(operation.result));
         return EXIT_OK;
     }
@@ -441,9 +425,6 @@ static int run_list(struct hm_cli *cli)
         add_rows(cli, inventory, guards, entry, shows_options);
     }
     explain_private_names(inventory);
-    if (warning.size) {
-        hm_review_print_warnings(hm_buf_view(&warning));
-    }
     return EXIT_OK;
 }
 

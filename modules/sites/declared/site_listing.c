@@ -96,16 +96,6 @@ void hm_site_listing_on_request(struct hm_module_ctx *ctx, const struct hm_role_
         advance_walk(&walk);
     }
     page->last = walk.name.size == 0;
-    const struct hm_listed_site *newer =
-        HM_FIND(page->sites, page->sites_count, listed, hm_site_find_newest_key(&listed->site));
-    if (newer && request->number == HM_SITE_REQUEST_LIST_2_0) {
-        hm_buf_printf(&body, "%.*s has the key `%s`, which this program does not know: upgrade it",
-                      HM_TEXT(newer->site.name), hm_site_find_newest_key(&newer->site)->name);
-        hm_module_reply(
-            ctx, request->token,
-            &(struct hm_reply){.status = HM_WRONG_FEATURE, .reason = hm_buf_view(&body)});
-        return;
-    }
     hm_sites_page_encode(page, &body);
     hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }

@@ -5,7 +5,6 @@
 #include "core/node/module_sites.h"
 #include "core/node/runtime/node_struct.h"
 #include "core/programs/hivemind/output/json.h"
-#include "core/state/sites/declared_guards.h"
 #include "core/state/sites/declared_sites.h"
 #include "modules/sites/declared/decision_preview.h"
 #include "modules/sites/declared/effect_text.h"
@@ -14,7 +13,6 @@
 #include "modules/sites/declared/password_review.h"
 #include "modules/sites/declared/site_requests.h"
 #include "modules/sites/declared/upstream_review.h"
-#include "modules/sites/files/guard_support.h"
 #include "modules/sites/files/redirect_loops.h"
 
 #include <hivemind/dns_zones.h>
@@ -142,36 +140,6 @@ static bool adds_redirect_loop(const struct hm_records *records,
     return false;
 }
 
-/* ---- older nginx nodes ---- */
-
-static bool has_guarded_name(const struct hm_records *before, const struct hm_site_preview *preview)
-{
-    HM_LOCAL(hm_guard_cache, guards);
-    const struct hm_records *after = &preview->records;
-    const struct hm_range grants = hm_records_range(before, HM_SCOPE_VHOSTS);
-    for (size_t i = grants.first; i < grants.end; i++) {
-        HM_LOCAL(hm_arena, arena);
-        const struct hm_bytes name = before->items[i]->key;
-        const struct hm_name service = hm_site_owner_of(after, name);
-        if (service.size && !hm_site_is_declared(after, name) &&
-            hm_site_rules_of(after, name, &service, &arena).source.size == 0 &&
-            hm_guard_cache_find(&guards, after, &service).size) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void warn_of_unenforced_guards(const struct hm_view *view,
-                                      const struct hm_site_preview *preview, json_t *warnings)
-{
-    HM_LOCAL(hm_buf, text);
-    if (hm_guard_support_write_warning(view->members.items, view->members.count, &text) &&
-        has_guarded_name(&view->records, preview)) {
-        json_array_append_new(warnings, hm_json_text(hm_buf_view(&text)));
-    }
-}
-
 /* ---- the comparison ---- */
 
 struct instance_listener {
@@ -257,7 +225,6 @@ static void compare_records(const struct hm_module_ctx *ctx, const struct hm_rec
     hm_password_review_warn(hm_module_records(ctx), &preview->batch, warnings);
     hm_guard_review(before, preview, list);
     hm_upstream_review(&view, preview, list);
-    warn_of_unenforced_guards(&view, preview, warnings);
     add_new_items(json_object_get(review, "effects"), list);
     add_new_items(json_object_get(review, "warnings"), warnings);
 }

@@ -213,7 +213,7 @@ json_t *hm_site_inventory_describe(const struct hm_site_inventory *inventory,
     json_object_set_new(site, "guards", describe_guards(&rules, guards));
     json_object_set_new(site, "private_name",
                         json_boolean(hm_name_rules_refuse_public_peers(&rules)));
-    json_object_set_new(site, "guard_warning", json_string("")); /* see guard_support.h */
+    json_object_set_new(site, "guard_warning", json_string("")); /* a stable key */
     json_object_set_new(site, "source", json_string(hm_site_source_name(entry->source)));
     return site;
 }

@@ -117,8 +117,7 @@ bool hm_site_operation_next(struct hm_site_operation *operation, struct hm_site_
         query->number = HM_SITE_REQUEST_LIST_KEPT;
         break;
     case HM_SITE_STEP_LIST:
-        query->number =
-            operation->has_old_control_node ? HM_SITE_REQUEST_LIST_2_0 : HM_SITE_REQUEST_LIST;
+        query->number = HM_SITE_REQUEST_LIST;
         hm_buf_set(&operation->body, find_page_start(operation));
         break;
     case HM_SITE_STEP_REVIEW:
@@ -156,18 +155,6 @@ static void prepare_change(struct hm_site_operation *operation)
     enum hm_status status = make_plan(operation);
     if (status != HM_OK) {
         fail_operation(operation, status);
-        return;
-    }
-    struct hm_bytes site;
-    const struct hm_site_key *key = hm_request_sites_find_newest_key(
-        &(struct hm_request_sites){operation->plan.changes, (uint32_t)operation->plan.count},
-        &site);
-    if (key && operation->has_old_control_node) { /* that node would find the request malformed */
-        hm_buf_printf(&operation->error,
-                      "the key `%s` of %.*s requires release %s on all members, but a control node "
-                      "runs an older release: see `hivemind help upgrade`",
-                      key->name, HM_TEXT(site), hm_feature_release(key->level));
-        fail_operation(operation, HM_WRONG_FEATURE);
         return;
     }
     encode_command(operation);
@@ -233,7 +220,7 @@ static void take_page(struct hm_site_operation *operation, struct hm_bytes body)
     }
 }
 
-/* Release 2.1 does not know the request, and its reply has no body. */
+/* The body is empty unless the marker of a restore exists. */
 static void take_kept_sites(struct hm_site_operation *operation, struct hm_bytes body)
 {
     operation->step = HM_SITE_STEP_LIST;
@@ -370,14 +357,10 @@ void hm_site_operation_input(struct hm_site_operation *operation, const struct h
     if (!operation->warnings) {
         operation->warnings = json_array();
     }
-    if (operation->step == HM_SITE_STEP_KEPT &&
-        (reply->status == HM_OK || reply->status == HM_WRONG_FEATURE)) {
-        take_kept_sites(operation, reply->data);
-    } else if (operation->step == HM_SITE_STEP_LIST && reply->status == HM_WRONG_FEATURE &&
-               !operation->has_old_control_node) {
-        operation->has_old_control_node = true;
-    } else if (reply->status != HM_OK) {
+    if (reply->status != HM_OK) {
         fail_with_reason(operation, reply->status, reply->reason);
+    } else if (operation->step == HM_SITE_STEP_KEPT) {
+        take_kept_sites(operation, reply->data);
     } else if (operation->step == HM_SITE_STEP_LIST) {
         take_page(operation, reply->data);
     } else if (operation->step == HM_SITE_STEP_REVIEW) {

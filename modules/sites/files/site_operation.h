@@ -52,7 +52,6 @@ struct hm_site_operation {
     struct hm_site_inventory inventory; /* complete after a read or a list */
 
     /* Private: */
-    bool has_old_control_node; /* release 2.1, which lacks HM_SITE_REQUEST_LIST */
     struct hm_site_inventory kept;
     struct hm_site_plan plan;
     struct hm_buf body;

@@ -152,7 +152,7 @@ def test_every_topic_prints_within_80_columns():
 
 
 def test_the_entry_pages_stay_short():
-    for page, words_max in ("README.md", 899), ("docs/how-to/migrate-from-caddy-or-traefik.md", 1200), ("docs/how-to/upgrade-to-3.0.md", 600):
+    for page, words_max in ("README.md", 899), ("docs/how-to/migrate-from-caddy-or-traefik.md", 1200):
         assert len((ROOT / page).read_text().split()) <= words_max, page
 
 

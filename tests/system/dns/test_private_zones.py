@@ -8,7 +8,6 @@ import subprocess
 import pytest
 
 import namespaces
-import previous_release
 from cluster import Cluster, free_ports, hivemind, until
 
 pytestmark = [pytest.mark.needs("dig"), pytest.mark.namespaces("net")]
@@ -36,12 +35,11 @@ def start_cluster():
 class Server:
     """The only node of a cluster, with the service `db`."""
 
-    def __init__(self, cluster, filters="", address=NODE, listen=(NODE, f"[{NODE_6}]"), program=None):
+    def __init__(self, cluster, filters="", address=NODE, listen=(NODE, f"[{NODE_6}]")):
         port, self.port = free_ports(2)
         sockets = json.dumps([f"{ip}:{self.port}" for ip in listen])
         self.node = cluster.add("c1", port, "control, dns, host", "control: {bootstrap: true}\nservices: [{name: db, port: 5432}]\n"
                                 f"dns:\n  listen: {sockets}\n  zones: {ZONES}\n  filters: [{filters}]\n", host=address)
-        self.node.program = program or self.node.program
         until("the node is healthy", self.node.start().is_healthy)
         until("the service resolves", lambda: self.ask("127.0.0.9", DB) == "NOERROR")
 
@@ -156,12 +154,3 @@ def check_remedy(server):
         assert server.ask(client, DB) == "NOERROR", client
     assert server.ask(STRANGER, DB) == server.ask(STRANGER, "-x", NODE) == "REFUSED"
     assert server.ask(STRANGER, "db.example.org") == "NOERROR"
-
-
-@pytest.mark.full
-def test_the_previous_release_accepts_the_remedy(cluster):
-    server = Server(cluster)
-    assert server.ask(RESOLVER, DB) == "REFUSED"
-    remedy = fill_template(until("the notice exists", lambda: server.read_notices().get(ZONE)))
-    with Cluster() as old:
-        check_remedy(Server(old, remedy, program=previous_release.build() / "bin" / "hivemind"))

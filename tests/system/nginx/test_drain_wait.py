@@ -261,5 +261,5 @@ def test_an_nginx_that_cannot_count_is_a_failure():
             until("the sandboxed nginx responds", lambda: sandboxed.get("any", "/status").startswith("200"))
             announce(host, "shop", str(APP_PORT + 3))
             done = host.cli("drain", "shop", "--wait=20s", "--format", "json")
-            assert done.returncode == 1 and "AF_NETLINK" in done.stderr and "before release 3.0" in done.stderr, done
-            assert states(json.loads(done.stdout)) == {"old": ("unsupported", None), "new": ("closed", 0), "sandboxed": ("query_failed", None)}
+            assert done.returncode == 1 and "AF_NETLINK" in done.stderr, done
+            assert states(json.loads(done.stdout)) == {"old": ("closed", 0), "new": ("closed", 0), "sandboxed": ("query_failed", None)}

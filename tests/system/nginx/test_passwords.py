@@ -111,7 +111,7 @@ def test_a_list_changes_without_force_and_survives_an_export(sites):
 
 @pytest.mark.full
 @pytest.mark.plain_nginx  # nginx loads the module of the previous release
-def test_the_previous_release_denies_a_saved_site_with_users():
+def test_both_releases_load_a_saved_site_with_users():
     with Sites() as sites:
         proxy = start_shop(sites)
         apply(sites.control, site(SHOP, "shop", route("/admin", login=list_users("alice"))), site(MIRROR, "sso"))
@@ -124,4 +124,4 @@ def test_the_previous_release_denies_a_saved_site_with_users():
         proxy.values["module"] = previous_release.build() / "nginx/ngx_hivemind.so"
         proxy.start()
         until("the previous release loads the table", lambda: proxy.get(MIRROR).startswith("200"))
-        assert [proxy.get(SHOP, "/admin", **headers) for headers in ({}, ALICE)] == ["403"] * 2
+        assert [proxy.get(SHOP, "/admin", **headers) for headers in ({}, ALICE)] == ["401", "200 alice -"]

@@ -16,13 +16,11 @@ import nginx_https
 from cluster import free_ports, hivemind, until
 from nginx import start_backend
 from nginx_acme import add_nginx, https
-from paths import ROOT
 from secure import Secure, run_ok
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
 
 ROOT_PATH = "/.well-known/hivemind/root.crt"
-HELD_BACKUP = ROOT / "tests/system/node/held_at_level_10.backup"
 
 
 class Lab:
@@ -276,19 +274,3 @@ def test_a_restore_without_the_secrets_waits_for_the_operator(lab):
     new_root = run_json(new, "root")
     until("the site has a new certificate", lambda: read_serial(new, "web.home.arpa", new_root))
     assert new_root["fingerprint"] != root["fingerprint"] and not lab.diagnose()
-
-
-@pytest.mark.full
-def test_a_held_feature_level_refuses_the_new_records(lab):
-    control = lab.cluster.add("c1", free_ports(1)[0], "control")
-    assert hivemind("control", "restore", HELD_BACKUP, "--other-key", "--yes", "-c", control.file).returncode == 0
-    until("the node is healthy", control.start().is_healthy)
-    nginx = lab.add_nginx("n1")
-    upload = nginx_https.Authority(lab.cluster.dir / "other").make("web", "web.home.arpa")
-    for words in ("on", "--zone", "home.arpa", "--private-ca", "--yes"), ("add", upload, "--redirect"):
-        result = run(nginx, *words)
-        assert result.returncode == 1 and "requires feature level 13" in result.stderr, result
-    assert run(nginx, "root").returncode == 3 and not run_json(nginx, "list")
-    assert run(nginx, "add", upload).returncode == 0
-    until("the upgrade is final", lambda: control.cli("upgrade finalize", "--yes").returncode == 0, 90)
-    until("the CA is created", lambda: run(nginx, "on", "--zone", "home.arpa", "--private-ca", "--yes").returncode == 0)

@@ -265,7 +265,7 @@ def test_overlapping_directories_are_reviewed(machine):
 
 @pytest.mark.full
 @pytest.mark.plain_nginx  # nginx loads the module of the previous release
-def test_the_previous_release_starts_with_a_block_and_admits_nobody(machine):
+def test_the_previous_release_serves_a_block_of_this_release(machine):
     machine.publish("old", 8089, machine.create("old", {"index.html": "old"}), "--spa")
     block = machine.block(8089).read_text().replace("8089", "8090")
     directory = machine.proxy.dir / "previous"
@@ -276,6 +276,6 @@ def test_the_previous_release_starts_with_a_block_and_admits_nobody(machine):
     with subprocess.Popen(nginx_command(directory / "log", "-c", directory / "conf", "-g", "daemon off;")) as nginx:
         try:
             until("nginx listens", lambda: is_open(8090))
-            assert {machine.proxy.curl(f"http://127.0.0.1:8090{path}") for path in ("/", "/users/1", "/.hivemind/ready")} == {"403"}
+            assert {machine.proxy.curl(f"http://127.0.0.1:8090{path}") for path in ("/", "/users/1", "/.hivemind/ready")} == {"200"}
         finally:
             nginx.terminate()

@@ -38,13 +38,13 @@ def test_a_backup_of_2_0_at_level_10_is_restored_with_a_warning():
         assert node.logged(LEVEL_WARNING)
 
         # The host h1 does not run, so the leader removes that member.
-        until("the hold keeps the level of release 2.1", lambda: node.facts()["control.feature"] == "12", SETTLE_S)
+        until("the hold keeps the level of release 3.0", lambda: node.facts()["control.feature"] == "13", SETTLE_S)
         assert "upgrade finalize" in run_refused(node, "log delete", "Hivemind-Upgrade-Hold")
         unconfirmed = node.cli("upgrade finalize")
         assert unconfirmed.returncode == 1 and "cannot rejoin until you upgrade them: h1\n" in unconfirmed.stderr, unconfirmed
         assert "upgrade_hold" in node.facts()
         for _ in range(2):
-            assert node.json("upgrade finalize", "--yes") == {"feature_level": 13, "held": False}
+            assert node.json("upgrade finalize", "--yes") == {"feature_level": 14, "held": False}
         assert "upgrade_hold" not in node.facts()
         assert "already final" in run_ok(node, "upgrade hold")
         run_ok(node, "log delete", "hivemind-upgrade-hold")
@@ -91,7 +91,7 @@ def test_the_only_control_node_rejoins_only_with_force():
 
 @pytest.mark.full
 @pytest.mark.needs("root", "mounts")
-def test_the_package_refuses_to_upgrade_a_control_node_below_level_12():
+def test_the_package_refuses_to_upgrade_a_control_node_below_level_13():
     def run_preinst(node, level):
         """The installed program is a wrapper, which reports `level` instead of the committed level."""
         wrapper = cluster.dir / "hivemind"
@@ -108,11 +108,11 @@ def test_the_package_refuses_to_upgrade_a_control_node_below_level_12():
         host = cluster.add("h1", ports[1], "host", f"join: ['127.0.0.1:{ports[0]}']\n")
         for node in control, host:
             until(f"{node.name} is healthy", node.start().is_healthy)
-        for level in 10, 11:
+        for level in 10, 11, 12:
             refusal = run_preinst(control, level)
             assert refusal.returncode == 1 and "`hivemind upgrade finalize`" in refusal.stdout, refusal
-            assert "Upgrade all nodes to release 2.1" in refusal.stdout, refusal
-        for level in 0, 12, 13:
+            assert "Upgrade all nodes to release 3.0" in refusal.stdout, refusal
+        for level in 0, 13, 14:
             assert run_preinst(control, level).returncode == 0, level
         assert run_preinst(host, 10).returncode == 0
         assert control.stop() == 0

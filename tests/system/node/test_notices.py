@@ -126,13 +126,11 @@ def test_doctor_collects_the_notices_of_all_nodes():
 
 
 @pytest.mark.full
-def test_nodes_of_the_previous_release_are_not_queried():
+def test_a_control_node_of_the_previous_release_collects_the_notices():
     old = previous_release.build() / "bin" / "hivemind"
     with Cluster(old) as cluster:
         start_node(cluster, "c1", "control, http")
         node = start_node(cluster, "h1", "host, http", program=HIVEMIND)
         assert fetch(node, ROW)[0] == 403
-        assert ["release 3.0" in why for why in list_skipped(node)] == [True]
-        start_node(cluster, "c2", "control", program=node.program)
-        until("the upgraded control node collects", lambda: [notice["node"] for notice in read_report(node)["notices"]] == ["h1"])
+        until("the control node collects", lambda: [notice["node"] for notice in read_report(node)["notices"]] == ["h1"])
         assert list_skipped(node) == []

@@ -250,6 +250,18 @@ def await_shop(cluster):
         until(f"{server.name} returns every instance", lambda: cluster.resolve([server], f"web.{ZONE}") == addresses, SETTLE_S)
 
 
+def check_later_route_is_closed(cluster):
+    """The backup lacks this restriction, so nginx must keep its own rules."""
+    for host in cluster.proxies:
+        assert until(f"nginx on {host.name} responds", lambda: try_fetch(cluster, host, "shop/later"), SETTLE_S) == 403
+
+
+def try_fetch(cluster, host, url):
+    with contextlib.suppress(ConnectionError):
+        return cluster.fetch(host.address, url, OUTSIDE)
+    return None
+
+
 @pytest.mark.parametrize("machine_count", [1, 3])
 def test_machines_with_all_roles_roll_back_after_finalization(machine_count):
     with UpgradeCluster() as cluster:
@@ -262,6 +274,9 @@ def test_machines_with_all_roles_roll_back_after_finalization(machine_count):
         operator.finalize()
         until("the new level is committed", lambda: cluster.read_feature_levels() == {OLD_LEVEL + 1})
 
+        apply_sites(cluster, f"sites: [{{name: {SITE}, service: web, allow: any, routes: [{{prefix: /later, allow: [{OFFICE}]}}, "
+                             f"{{prefix: /admin, service: admin, allow: [{OFFICE}]}}]}}]")
+        operator.after_command = lambda: check_later_route_is_closed(cluster)
         operator.roll_back_after_finalization()
         assert read_releases(cluster) == {previous_release.VERSION}
         await_shop(cluster)

@@ -94,20 +94,3 @@ def test_the_hold_survives_failures_and_ends_without_an_offline_control_node():
         cluster.start_build(second, BUILD)
         until("the offline node has the new level", lambda: cluster.read_feature_levels() == {OLD_LEVEL + 1})
         until("the hold is gone", lambda: not any("upgrade_hold" in node.facts() for node in (*controls, host)))
-
-
-@pytest.mark.full
-def test_a_pause_requires_the_new_feature_level():
-    with UpgradeCluster() as cluster:
-        control, = cluster.add_controls(1)
-        host = cluster.add_machine("h1", "host", "services: [{name: shop, port: 1}]")
-        cluster.start_all()
-        operator = Operator(cluster)
-        operator.back_up_and_hold()
-        operator.upgrade(host)
-        assert "paused services" not in host.cli("doctor").stdout  # the control node does not know the request
-        operator.upgrade(control)
-        assert "upgrade finalize" in run_refused(control, "pause", "shop")
-        run_ok(control, "resume", "shop")
-        operator.finalize()
-        until("the pause is accepted", lambda: control.cli("pause", "shop").returncode == 0)

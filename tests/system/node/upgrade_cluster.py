@@ -62,12 +62,11 @@ class Proxy(Node):
         super().__init__(cluster, f"{host.name}-nginx", free_ports(1)[0], "nginx", "", admitted=False)
         self.host = host
         self.program = host.program
-        self.template = NGINX_CONFIG
 
     def write_config(self):
         """Returns nginx's arguments for the configuration."""
         config = self.dir / "nginx.conf"
-        config.write_text(self.template.format(
+        config.write_text(NGINX_CONFIG.format(
             module=self.program.parents[1] / "nginx" / "ngx_hivemind.so", dir=self.dir, log=self.log, name=self.name,
             key=self.cluster.key, token=self.cluster.nginx_token, join=" ".join(self.cluster.join), address=self.host.address,
             port=self.port, socket=self.socket, http_port=self.cluster.http_port))
@@ -111,8 +110,8 @@ class Containers:
             self.reader = subprocess.Popen([self.host.program, "read-containers", "--engine", self.path, "--socket", self.host.socket],
                                            env=ENVIRONMENT)
 
-    def deploy(self, service, port=None):
-        self.engine.run(service, self.cluster.start_application(service, "0.0.0.0", port=port), {"hivemind": service}, listens=False)
+    def deploy(self, service):
+        self.engine.run(service, self.cluster.start_application(service, "0.0.0.0"), {"hivemind": service}, listens=False)
 
 
 class UpgradeCluster(Cluster):

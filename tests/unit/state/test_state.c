@@ -190,7 +190,7 @@ TEST(test_the_refusal_of_an_old_node_names_both_releases)
     struct hm_outcome refused = join_with(state, 2, "old", HM_FEATURE_1_2);
     assert_int_equal(refused.status, HM_WRONG_FEATURE);
     assert_non_null(
-        strstr(refused.reason, "(release 3.0), but node old has level 9 (release 1.2)"));
+        strstr(refused.reason, "(release 3.1), but node old has level 9 (release 1.2)"));
     free_state(state);
 }
 

@@ -1,4 +1,4 @@
-/* Pins the phrases that release 2.1 sends or expects. The literals are those of release 1.3.0: if a
+/* Pins the phrases that release 3.0 sends or expects. The literals are those of release 1.3.0: if a
  * test fails, restore the phrase. */
 #include "core/wire/legacy_phrases.h"
 #include "tests/unit/test.h"

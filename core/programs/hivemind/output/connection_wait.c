@@ -15,7 +15,6 @@ enum proxy_state : uint8_t {
     NOT_DRAINED,
     OPEN,
     /* These states are final. */
-    UNSUPPORTED,
     QUERY_FAILED,
     CLOSED,
     FAILED,
@@ -28,8 +27,6 @@ static const struct {
     [UNREACHABLE] = {"unreachable", "does not respond"},
     [NOT_DRAINED] = {"not_drained", "does not apply the drain (it lags, or `undrain` was run)"},
     [OPEN] = {"open"},
-    [UNSUPPORTED] = {"unsupported", "cannot count its connections before release 3.0 (upgrade "
-                                    "Hivemind there, and restart nginx)"},
     [QUERY_FAILED] = {"query_failed", "cannot list its sockets (nginx's sandbox must permit "
                                       "AF_NETLINK, and the kernel needs tcp_diag and udp_diag)"},
     [CLOSED] = {"closed"},
@@ -102,9 +99,6 @@ static void accept_answer(struct hm_awaited_proxy *proxy, const struct hm_messag
         break;
     case HM_NOT_READY:
         proxy->state = NOT_DRAINED;
-        break;
-    case HM_WRONG_FEATURE:
-        proxy->state = UNSUPPORTED;
         break;
     case HM_IO:
         proxy->state = QUERY_FAILED;

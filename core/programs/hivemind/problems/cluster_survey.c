@@ -199,11 +199,10 @@ static void record_departures(struct hm_cluster_survey *survey, const struct hm_
     }
 }
 
-/* Release 2.1 does not know the request, and a missing quorum is reported separately. */
+/* A missing quorum is reported separately. */
 static void record_pauses(struct hm_cluster_survey *survey, const struct hm_answer *answer)
 {
-    bool is_expected = answer->status == HM_WRONG_FEATURE ||
-                       (answer->status != HM_OK && hm_cluster_survey_lacks_quorum(survey));
+    bool is_expected = answer->status != HM_OK && hm_cluster_survey_lacks_quorum(survey);
     if (!is_expected && check_status(survey, answer->status, answer->reason)) {
         survey->pauses = hm_paused_services_read(answer->data);
     }
@@ -269,9 +268,8 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
     case HM_SURVEY_TOKEN_LIFETIMES: /* after a failure, all tokens count as long-lived */
         survey->short_lived_tokens = hm_arena_copy(&survey->arena, reply->answer.data);
         break;
-    case HM_SURVEY_UNDECIDED_RULES: /* release 2.1 does not know the request */
-        if (reply->answer.status != HM_WRONG_FEATURE &&
-            check_status(survey, reply->answer.status, reply->answer.reason)) {
+    case HM_SURVEY_UNDECIDED_RULES:
+        if (check_status(survey, reply->answer.status, reply->answer.reason)) {
             survey->undecided_rules = hm_arena_copy(&survey->arena, reply->answer.data);
         }
         break;

@@ -10,14 +10,11 @@
 
 static char findings[1024];
 
-/* Responds like release 2.1, with one site on each page. */
+/* Responds with one site on each page. */
 bool hm_doctor_query(struct hm_doctor *doctor, const struct hm_message *question,
                      enum hm_message_kind, struct hm_message *reply)
 {
-    if (question->role_call.number != HM_SITE_REQUEST_LIST_2_0) {
-        *reply = HM_MSG(answer, .status = HM_WRONG_FEATURE);
-        return false;
-    }
+    assert_int_equal(question->role_call.number, HM_SITE_REQUEST_LIST);
     HM_LOCAL(hm_buf, value);
     HM_LOCAL(hm_buf, page);
     const bool is_last = question->role_call.body.size > 0;

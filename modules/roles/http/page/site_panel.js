@@ -43,7 +43,7 @@ function makeSiteDetails(site) {
     return [makeFacts({State: makeState(site), Certificate: makeCertificate(site.certificate), "Root certificate": site.certificate?.root && makeRoot(site),
         Address: /^[\w.-]+$/.test(site.name) && make("a", {href: address}, address)}),
         make("div", {class: "columns"},
-            make("div", {}, make("h3", {}, "Paths and instances"), make("ul", {id: "site-paths"}, ...site.paths.map(path => makePathDetails(site, path))), ...makeAccessNotes(site)),
+            make("div", {}, make("h3", {}, "Paths and instances"), make("ul", {id: "site-paths"}, ...site.paths.map(path => makePathDetails(site, path))), makeAccessNote(site)),
             make("div", {id: "site-rules"}, make("h3", {}, "Rules"), makeRules(site.rules))),
         makeLogSearch(site)];
 }

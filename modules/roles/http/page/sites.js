@@ -22,15 +22,12 @@ function makePath({prefix, service, strip, redirect, clients, login, users}) {
             ...users.length ? [", with the password of ", name(users.join(", "))] : []));
 }
 
-/* Every list of a site's paths ends with these notes. */
-const makeAccessNotes = site => [
-    makeRemark(site.private_name ? "Private name: an nginx with a private address refuses public peers" : ""),
-    site.guard_warning ? make("div", {}, ...markedText("doubt", site.guard_warning)) : null,
-];
+/* Every list of a site's paths ends with this note. */
+const makeAccessNote = site => makeRemark(site.private_name ? "Private name: an nginx with a private address refuses public peers" : "");
 
 function makeSiteCells(site) {
     const cell = (label, ...parts) => make("td", {"data-label": label}, make("div", {}, ...parts));
-    return [make("th", {scope: "row"}, link("site", site.name)), cell("State", makeState(site)), cell("Paths", ...site.paths.map(makePath), ...makeAccessNotes(site)),
+    return [make("th", {scope: "row"}, link("site", site.name)), cell("State", makeState(site)), cell("Paths", ...site.paths.map(makePath), makeAccessNote(site)),
         cell("Source", SITE_SOURCES[site.source] ?? site.source), cell("Certificate", makeCertificate(site.certificate))];
 }
 

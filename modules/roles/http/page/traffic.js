@@ -82,7 +82,7 @@ function makeTrafficMark(row) {
     if (row.failing) return mark("doubt", "returns errors");
     if (!row.requests) return mark("rest", row.requests === null ? "no figures" : "no requests");
     if (row.high_error_ratio || row.instances_with_errors) return mark("doubt", "returns errors");
-    return mark(row.errors && row.high_error_ratio === undefined ? "rest" : "ok", "serves requests"); // release 2.1 does not judge the ratio
+    return mark("ok", "serves requests");
 }
 
 function makeVersion(service, version) {

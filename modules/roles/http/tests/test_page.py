@@ -423,7 +423,6 @@ def test_a_paused_service_is_listed_without_instances(node, browser):
 
 def company_during_an_upgrade(node):
     company_with_sites(node)
-    node.sites[0]["guard_warning"] = "edge-1 enforces no guards" + ", and the warning is long" * 10
     next(member for member in node.members if member["name"] == "control-3")["state"] = "voter,unconfirmed"
     node.problems.append({"kind": "older_release", "severity": "info", "title": "some members run an older release", "detail": "edge-1",
                           "command": "", "node": "", "subject": ""})
@@ -434,11 +433,6 @@ def test_the_page_shows_older_nodes_and_unconfirmed_voters(node, browser):
     wait_for_text(browser, "facts", "older release")
     wait_for_text(browser, "legend", "1 degraded")
     assert browser.run("findMachine('control-3').words") == ["voter", "unconfirmed"]
-    wait_for_text(browser, "sites-list", "edge-1 enforces no guards")
-    assert browser.text("#sites-list").count("no guards") == 1
-    click(browser, "#sites a", "api.corp.internal")
-    wait_for_text(browser, "site-details", "edge-1 enforces no guards")
-    assert browser.run("document.documentElement.scrollWidth <= innerWidth")
 
 
 @with_page(company_with_sites)

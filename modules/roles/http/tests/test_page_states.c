@@ -177,16 +177,16 @@ TEST(a_certificate_is_not_valid_until_a_past_time)
                   "the certificate for b.test is valid only until 3000-01-01T00:00:00.000Z;");
 }
 
-/* Describes the only site of a cluster whose only member is an nginx with this feature level. The
- * site's certificate ends at 100 s. */
-static json_t *describe_site(const char *name, uint32_t level, uint64_t now_ms)
+/* Describes the only site of a cluster whose only member is an nginx. The site's certificate ends
+ * at 100 s. */
+static json_t *describe_site(const char *name, uint64_t now_ms)
 {
     struct hm_listed_site entry = {
         .site = {.name = hm_bytes_of_text(name), .service = hm_name_of("web")},
         .source = HM_SITE_SOURCE_ANNOUNCED};
     const struct hm_site_inventory inventory = {.entries = &entry, .count = 1};
     struct hm_label role = {hm_name_of("nginx")};
-    struct hm_member_view proxy = make_member(1, "w1", &role, level);
+    struct hm_member_view proxy = make_member(1, "w1", &role, HM_FEATURE_LEVEL);
     struct hm_domain vhost = {entry.site.name};
     struct hm_instance_view instance = {
         .service = entry.site.service, .vhosts = &vhost, .vhosts_count = 1};
@@ -204,20 +204,9 @@ static json_t *describe_site(const char *name, uint32_t level, uint64_t now_ms)
 
 TEST(a_site_with_an_expired_certificate_is_not_available)
 {
-    json_auto_t *before = describe_site("shop.example.org", HM_FEATURE_3_0, 99'000);
-    json_auto_t *after = describe_site("shop.example.org", HM_FEATURE_3_0, 100'000);
+    json_auto_t *before = describe_site("shop.example.org", 99'000);
+    json_auto_t *after = describe_site("shop.example.org", 100'000);
     assert_string_equal(hm_json_text_at(before, "state"), "available");
     assert_string_equal(hm_json_text_at(after, "state"), "certificate expired");
     assert_string_equal(hm_json_text_at(after, "severity"), "critical");
-}
-
-TEST(a_restriction_that_an_older_nginx_ignores_has_a_warning)
-{
-    json_auto_t *ignored = describe_site("photos.home.arpa", HM_FEATURE_3_0 - 1, 0);
-    json_auto_t *enforced = describe_site("photos.home.arpa", HM_FEATURE_3_0, 0);
-    json_auto_t *unrestricted = describe_site("shop.example.org", HM_FEATURE_3_0 - 1, 0);
-    assert_non_null(
-        strstr(hm_json_text_at(ignored, "guard_warning"), "do not enforce guards: w1."));
-    assert_string_equal(hm_json_text_at(enforced, "guard_warning"), "");
-    assert_string_equal(hm_json_text_at(unrestricted, "guard_warning"), "");
 }
