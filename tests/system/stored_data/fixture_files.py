@@ -74,8 +74,9 @@ def import_dataset(cluster: FixtureCluster) -> None:
                        stdout=subprocess.DEVNULL, env={**ENVIRONMENT, **cluster.environment}, timeout=SETTLE_S, check=True)
 
 
-def open_scenario(cluster: FixtureCluster, archive: pathlib.Path, scenario: Scenario) -> None:
-    """Starts the nodes with the clock at the time when the state was written, so that nothing has expired. No node gets a token."""
+def open_scenario(cluster: FixtureCluster, archive: pathlib.Path, scenario: Scenario) -> int | None:
+    """Starts the nodes with the clock at the time when the state was written, so that nothing has expired. No node gets a token.
+    Returns the committed feature level from before the other nodes have started, or None without a control node."""
     unpack_state(archive, scenario.state, cluster.directory)
     cluster.set_clock(int((cluster.directory / "time").read_text()))
     for file in (cluster.directory / HOST).glob(ZONES_FILE):
@@ -84,13 +85,15 @@ def open_scenario(cluster: FixtureCluster, archive: pathlib.Path, scenario: Scen
         cluster.mount_static_files()
     if scenario.start == "restore":
         restore_control_node(cluster)
+    first_level = None
     if scenario.start != "offline":
         cluster.start_node(CONTROL)
         cluster.await_success(CONTROL, "members", "--all")
+        first_level = cluster.read_feature_level()
     cluster.start_node(HOST)
     cluster.start_nginx()
     if scenario.start == "offline":
-        return
+        return None
     cluster.start_node(REVOKED_HOST)
     if (cluster.directory / DRAINED_HOST).exists():
         cluster.start_node(DRAINED_HOST)
@@ -101,6 +104,7 @@ def open_scenario(cluster: FixtureCluster, archive: pathlib.Path, scenario: Scen
     cluster.await_success(NGINX, "status")
     if scenario.start == "restore":
         import_dataset(cluster)
+    return first_level
 
 
 def await_answers(cluster: FixtureCluster, recorded: dict[str, Any], seconds: float = SETTLE_S) -> list[str]:

@@ -5,14 +5,18 @@ import json
 
 import pytest
 
-from cluster import HIVEMIND
+import previous_release
+from cluster import HIVEMIND, until
 from fixture_answers import find_differences
-from fixture_cluster import CONTROL, FixtureCluster, run_backends
+from fixture_cluster import CONTROL, HOST, NGINX, SETTLE_S, FixtureCluster, run_backends
 from fixture_contents import PLAIN_SITES, SITES_OF_3_0, SITES_WITH_OPTIONS
-from fixture_files import ARCHIVE, FOLDER, SCENARIOS, await_answers, list_scenarios, load_answers, open_scenario, run_probes
+from fixture_files import ARCHIVE, FOLDER, SCENARIOS, await_answers, list_scenarios, load_answers, open_scenario, run_probes, unpack_state
 from paths import NGINX_MODULE
 
 RELEASES_2 = ("2.0.0", "2.1.0")
+LEVELS = {"2.0.0": 11, "2.1.0": 12, "3.0.0": 13}
+HELD_LEVEL = 10  # of the scenario held_backup
+CURRENT_LEVEL = previous_release.FEATURE_LEVEL + 1
 
 
 def list_cases():
@@ -38,7 +42,12 @@ def backends():
 @pytest.mark.parametrize("release, scenario", list_cases())
 def test_stored_data_gives_the_recorded_answers(release, scenario):
     with FixtureCluster(HIVEMIND, NGINX_MODULE) as cluster:
-        open_scenario(cluster, FOLDER / release / ARCHIVE, SCENARIOS[scenario])
+        first_level = open_scenario(cluster, FOLDER / release / ARCHIVE, SCENARIOS[scenario])
+        if SCENARIOS[scenario].start != "offline":
+            assert first_level == (HELD_LEVEL if scenario == "held_backup" else LEVELS[release])
+            # A restore holds the level of the previous release.
+            level = max(first_level, CURRENT_LEVEL - 1) if SCENARIOS[scenario].start == "restore" else CURRENT_LEVEL
+            until(f"the cluster has level {level}", lambda: cluster.read_feature_level() == level, SETTLE_S)
         answers = load_answers(release, scenario)
         differences = []
         if scenario == "backup" and "upgrade_hold" in cluster.run_command(CONTROL, "status"):
@@ -53,6 +62,35 @@ def test_stored_data_gives_the_recorded_answers(release, scenario):
                 result = json.loads(output)
                 assert result["changes"] == [] and result["unchanged"] == sites.count("name: "), output
         assert not run_probes(cluster, answers), f"the data of release {release} is lost or changed"
+
+
+@pytest.mark.full
+@pytest.mark.plain
+@pytest.mark.needs("nginx_module")
+@pytest.mark.namespaces("net")
+def test_data_of_2_1_refuses_the_features_of_3_0_until_its_level_has_risen():
+    with FixtureCluster(HIVEMIND, NGINX_MODULE) as cluster:
+        unpack_state(FOLDER / "2.1.0" / ARCHIVE, "journal", cluster.directory)
+        cluster.set_clock(int((cluster.directory / "time").read_text()))
+        cluster.start_node(CONTROL)
+        cluster.start_nginx()
+        cluster.await_success(NGINX, "https", "list")
+        sites = cluster.write_file("sites.yaml", "sites: [{name: new.home.arpa, service: new, allow: any, deny: [192.0.2.1]}]")
+        certificate = cluster.write_file("shop.pem", cluster.run_command(NGINX, "https", "export", "shop.home.arpa"))
+        refusals = {
+            ("site", "apply", sites, "--force"): f"{HOST} runs an older release",
+            ("pause", "web"): "requires feature level 13",
+            ("https", "on", "--zone", "lab.home.arpa", "--private-ca", "--yes"): "requires feature level 13",
+            ("https", "add", certificate, "--redirect"): "requires feature level 13",
+        }
+        # The stopped host is still a member, with the level of its old release.
+        for command, reason in refusals.items():
+            until(f"{command} is refused", lambda: reason in cluster.try_command(CONTROL, *command).stderr, SETTLE_S)
+        assert cluster.read_feature_level() == LEVELS["2.1.0"]
+
+        cluster.start_node(HOST)
+        for command in refusals:
+            cluster.await_success(CONTROL, *command)
 
 
 @pytest.mark.quick
