@@ -44,7 +44,7 @@ def changing(cluster):
 
 
 def get(cluster, path):
-    with urllib.request.urlopen(cluster.url + path, timeout=60) as response:
+    with urllib.request.urlopen(cluster.url + path, timeout=300) as response:
         return response.headers, response.read()
 
 

@@ -79,7 +79,8 @@ def start_nginx(stack, cluster, net):
     text = (EXAMPLE / "nginx.conf").read_text()
     for old, new in {"modules/ngx_hivemind.so": NGINX_MODULE, "/etc/hivemind/cluster.key": cluster.key, "10.0.0.": net,
                      "/etc/hivemind/nginx.token": cluster.nginx_token,
-                     "listen 9611": f"listen {net}4:9611", "/var/lib/nginx/hivemind": cluster.dir / "nginx",
+                     "listen 9611": f"socket {cluster.dir}/nginx.sock; listen {net}4:9611",
+                     "/var/lib/nginx/hivemind": cluster.dir / "nginx",
                      "listen 80;": f"listen {net}4:8080;"}.items():
         assert old in text, old
         text = text.replace(old, str(new))
