@@ -44,11 +44,8 @@ def kill_node(nginx, signal_number):
 ])
 def test_a_fault_in_a_worker_fails_the_test(tmp_path, path, expected):
     (tmp_path / "test_careless.py").write_text(CARELESS_TESTS)
-    # This process already has the sandbox that the tests need, so the inner pytest runs as a worker of isolation.py.
-    with open(os.devnull, "wb") as sink:
-        done = subprocess.run([sys.executable, "-m", "pytest", "-p", "isolation", "-p", "nginx_reports", "-p", "no:warnings",
-                               f"--report-fd={sink.fileno()}", "--tb=short", "test_careless.py"], pass_fds=[sink.fileno()], cwd=tmp_path,
-                              env={**os.environ, "FAULT": path}, capture_output=True, text=True, check=False)
+    done = subprocess.run([sys.executable, "-m", "pytest", "-p", "isolation", "-p", "no:warnings", "--tb=short", "test_careless.py"],
+                          cwd=tmp_path, env={**os.environ, "FAULT": path}, capture_output=True, text=True, check=False)
     assert "1 failed, 2 passed, 1 error" in done.stdout and done.stdout.count(expected) >= 2, done.stdout
 
 

@@ -3,8 +3,6 @@
 import atexit
 import functools
 import json
-import signal
-import sys
 from typing import Any
 
 from browser import Browser
@@ -20,7 +18,6 @@ def the_browser() -> Browser:
     """One for all tests: it takes longer to start than a test."""
     browser = Browser()
     atexit.register(browser.close)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # meson's, when a test takes too long
     return browser
 
 
