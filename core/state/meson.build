@@ -29,6 +29,7 @@ state_sources = files(
   'sites/claim_table.c',
   'sites/declared_guards.c',
   'sites/declared_sites.c',
+  'sites/kept_kinds.c',
   'sites/kept_rules.c',
   'sites/obsolete_rules.c',
   'sites/restore_records.c',

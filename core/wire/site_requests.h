@@ -35,7 +35,8 @@ enum hm_site_request {
     HM_SITE_REQUEST_REVIEW_DECISION,
     /* No body. Returns a JSON object with the text `nodes`, the flag `partial`, and the array
      * `names`. An entry has a `site` with the flags `kept` and `restored`, which are true if that
-     * side declares the name, or a `split` with the values of its record under those keys. */
+     * side declares the name, or a `split` or `pause` with the values of its record under those
+     * keys. */
     HM_SITE_REQUEST_LIST_UNDECIDED,
 
     /* Since release 3.0. The body is empty, or a text after which the names of the page sort.

@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/service/traffic_split.h"
+#include "core/state/sites/kept_rules.h"
 
 #include <hivemind/records.h>
 
@@ -42,6 +43,21 @@ bool hm_confirmed_change_read_head(struct hm_confirmed_change *change,
     return true;
 }
 
+void hm_confirmed_change_read_previous(struct hm_confirmed_change *change,
+                                       const struct hm_module_ctx *ctx)
+{
+    HM_LOCAL(hm_kept_report, kept);
+    const char *scope = change->kind->scope;
+    const struct hm_records *records = hm_module_records(ctx);
+    const struct hm_bytes service = hm_name_bytes(&change->service);
+    hm_kept_reports_merge(&kept, records, nullptr);
+    const struct hm_record *in_nginx = hm_records_of(&kept.rules.records, scope, service);
+    const struct hm_record *record = hm_records_of(records, scope, service);
+    const struct hm_bytes committed = record ? record->value : (struct hm_bytes){};
+    change->is_previous_kept = in_nginx && !hm_bytes_equal(in_nginx->value, committed);
+    hm_buf_set(&change->previous, in_nginx ? in_nginx->value : committed);
+}
+
 void hm_confirmed_change_fini(struct hm_confirmed_change *change)
 {
     hm_nginx_fanout_fini(&change->fanout);
@@ -58,8 +74,7 @@ static const struct hm_module_record *find_record(const struct hm_module_ctx *ct
 }
 
 /* The write is conditional, so that `previous` is the value that the change replaces. */
-void hm_confirmed_changes_begin(struct hm_module_ctx *ctx, struct hm_confirmed_change *change,
-                                const struct hm_module_change *extra)
+void hm_confirmed_changes_begin(struct hm_module_ctx *ctx, struct hm_confirmed_change *change)
 {
     struct hm_confirmed_changes *pending = hm_module_state(ctx);
     if (pending->count == CHANGES_MAX) {
@@ -74,12 +89,15 @@ void hm_confirmed_changes_begin(struct hm_module_ctx *ctx, struct hm_confirmed_c
     const struct hm_bytes service = hm_name_bytes(&change->service);
     struct hm_module_condition same = {hm_name_of(change->kind->scope), service,
                                        record ? record->index : 0};
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_bytes decision = hm_restore_decision_key(change->kind->scope, service, &arena);
+    const bool decides = hm_restore_needs_decision(hm_module_records(ctx), decision);
     struct hm_module_change changes[] = {
         {same.scope, service, change->value.size > 0, hm_buf_view(&change->value)},
-        extra ? *extra : (struct hm_module_change){},
+        {hm_name_of(HM_SCOPE_RESTORE), decision, true},
     };
     change->write =
-        hm_module_write(ctx, &(struct hm_module_write){&same, 1, changes, extra ? 2 : 1},
+        hm_module_write(ctx, &(struct hm_module_write){&same, 1, changes, decides ? 2 : 1},
                         hm_max(change->until, hm_module_now(ctx) + COMMIT_MS_MIN));
     HM_APPEND(pending->items, pending->count) = *change;
     *change = (struct hm_confirmed_change){};

@@ -44,12 +44,15 @@ struct hm_confirmed_changes {
 [[nodiscard]] bool hm_confirmed_change_read_head(struct hm_confirmed_change *change,
                                                  const struct hm_module_ctx *ctx,
                                                  struct hm_bytes *line, struct hm_buf *why);
+/* Sets `previous` and `is_previous_kept`. After a restore, the previous value is the value that
+ * nginx keeps. */
+void hm_confirmed_change_read_previous(struct hm_confirmed_change *change,
+                                       const struct hm_module_ctx *ctx);
 void hm_confirmed_change_fini(struct hm_confirmed_change *change);
 
 /* Writes the record unless it has changed meanwhile, and later replies to `token`. The caller still
- * calls hm_confirmed_change_fini. `extra` is a further change for the same write, or NULL. */
-void hm_confirmed_changes_begin(struct hm_module_ctx *ctx, struct hm_confirmed_change *change,
-                                const struct hm_module_change *extra);
+ * calls hm_confirmed_change_fini. After a restore, the write also decides the name. */
+void hm_confirmed_changes_begin(struct hm_module_ctx *ctx, struct hm_confirmed_change *change);
 /* Replies with `json`, and frees it. */
 void hm_confirmed_changes_reply(struct hm_module_ctx *ctx, uint64_t token, uint64_t index,
                                 json_t *json);

@@ -2,7 +2,6 @@
 
 #include "core/programs/hivemind/output/json.h"
 #include "core/service/site_messages.h"
-#include "core/service/traffic_split.h"
 #include "core/state/sites/kept_rules.h"
 
 /* The reports of several nodes can together exceed the size of a reply. */
@@ -42,29 +41,29 @@ static bool is_site(const struct hm_record *record)
     return record && record->value.size && hm_declared_name_read(record, &arena).target.size == 0;
 }
 
-/* `record` may be nullptr. An invalid split is empty, as it is for nginx. */
-static json_t *describe_split(const struct hm_record *record)
+/* `record` may be nullptr. */
+static json_t *describe_value(const struct hm_kept_kind *kind, const struct hm_record *record)
 {
     HM_LOCAL(hm_buf, value);
-    struct hm_split split;
-    if (record && hm_split_read(record->value, &split, nullptr)) {
-        hm_split_write(&split, &value);
+    if (record) {
+        kind->normalize(record->value, &value);
     }
     return json_string(hm_buf_text(&value));
 }
 
 /* Returns nullptr for a redirect, which is decided with its site. */
-static json_t *describe_rule(const struct hm_records *records, const struct hm_record *rule)
+static json_t *describe_rule(const struct hm_records *records, const struct hm_kept_kind *kind,
+                             const struct hm_record *rule)
 {
     const struct hm_record *restored = hm_records_find(records, &rule->scope, rule->key);
-    if (hm_name_is(&rule->scope, HM_SCOPE_SPLITS)) {
-        return json_pack("{s:o, s:o, s:o}", "split", hm_json_text(rule->key), "kept",
-                         describe_split(rule), "restored", describe_split(restored));
+    if (kind->normalize) {
+        return json_pack("{s:o, s:o, s:o}", kind->word, hm_json_text(rule->key), "kept",
+                         describe_value(kind, rule), "restored", describe_value(kind, restored));
     }
     if (!is_site(rule) && !is_site(restored)) {
         return nullptr;
     }
-    return json_pack("{s:o, s:b, s:b}", "site", hm_json_text(rule->key), "kept",
+    return json_pack("{s:o, s:b, s:b}", kind->word, hm_json_text(rule->key), "kept",
                      rule->value.size > 0, "restored", restored != nullptr);
 }
 
@@ -78,12 +77,16 @@ void hm_kept_listing_list_undecided(struct hm_module_ctx *ctx,
     hm_kept_reports_merge(&merged, records, &nodes);
     json_t *names = json_array();
     bool is_partial = merged.is_partial;
-    HM_EACH(merged.rules.records.items, merged.rules.records.count, rule) {
-        if (json_array_size(names) == UNDECIDED_NAMES_MAX) {
-            is_partial = true;
-            break;
+    const struct hm_records *rules = &merged.rules.records;
+    HM_EACH(hm_kept_kinds, HM_KEPT_KIND_COUNT, kind) {
+        const struct hm_range range = hm_records_range(rules, kind->scope);
+        for (size_t i = range.first; i < range.end; i++) {
+            if (json_array_size(names) == UNDECIDED_NAMES_MAX) {
+                is_partial = true;
+                break;
+            }
+            json_array_append_new(names, describe_rule(records, kind, rules->items[i]));
         }
-        json_array_append_new(names, describe_rule(records, *rule));
     }
     json_auto_t *reply = json_pack("{s:o, s:o, s:b}", "nodes", hm_json_text(hm_buf_view(&nodes)),
                                    "names", names, "partial", is_partial);

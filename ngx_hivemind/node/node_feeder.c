@@ -85,7 +85,7 @@ struct hm_feeder {
     struct own_record public_address;
     struct hm_module_ctx *ctx; /* of the running node */
     struct hm_rule_copy rules;
-    bool has_current_rules;    /* no site, split or record of a restore has changed since */
+    bool has_current_rules;    /* no rule or record of a restore has changed since */
     struct hm_buf kept_report; /* the value of `kept_record` */
     struct own_record kept_record;
     struct hm_route_builder builder;   /* changes of the catalog that are not in the table yet */
@@ -164,8 +164,8 @@ static void discard_notices(void)
 
 static bool concerns_rules(const struct hm_change_note *note)
 {
-    return note->kind == HM_CHANGE_ALL || hm_name_is(&note->scope, HM_SCOPE_SITES) ||
-           hm_name_is(&note->scope, HM_SCOPE_SPLITS) || hm_name_is(&note->scope, HM_SCOPE_RESTORE);
+    return note->kind == HM_CHANGE_ALL || hm_kept_kind_find(note->scope.text) ||
+           hm_name_is(&note->scope, HM_SCOPE_RESTORE);
 }
 
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)

@@ -1,4 +1,4 @@
-/* This node's copy of the sites and splits by which it routes. If the copy is later than the state
+/* This node's copy of the rules by which it routes. If the copy is later than the state
  * from which a restore or recovery continues, the node keeps the rules that differ
  * (core/state/sites/kept_rules.h). No I/O: the caller stores `saved` in a file. */
 #pragma once
@@ -15,6 +15,6 @@ struct hm_rule_copy {
 };
 
 /* Sets `kept` from `saved` and a complete view. Replaces `saved` unless the result is tentative.
- * Call it before routing by a view whose sites, splits or records of restores have changed. */
+ * Call it before routing by a view whose rules or records of restores have changed. */
 void hm_rule_copy_update(struct hm_rule_copy *copy, const struct hm_view *view, bool is_verified);
 void hm_rule_copy_fini(struct hm_rule_copy *copy);

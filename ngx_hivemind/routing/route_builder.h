@@ -38,7 +38,7 @@ struct hm_route_builder {
     struct hm_addr own;
     const struct hm_link_addr *links; /* addresses of this machine */
     size_t link_count;
-    /* Replaces the cluster's sites and splits; may be nullptr. Set `all` when it changes. */
+    /* Replaces the cluster's rules; may be nullptr. Set `all` when it changes. */
     const struct hm_kept_rules *kept;
 };
 

@@ -324,10 +324,10 @@ static enum hm_status begin_generation(struct hm_node *node, uint64_t epoch)
                               .survivor = hm_peers_own_member(node, roles),
                               .key = {hm_node_own_key(node)->public_key, HM_PUBLIC_KEY_BYTES}));
     HM_LOCAL(hm_buf, marker);
-    hm_restore_marker_write_request(&(struct hm_restore_marker){generation, node->view->state_epoch,
-                                                                node->view->state_position,
-                                                                .is_provisional = true},
-                                    &marker);
+    const struct hm_restore_marker provisional = {
+        generation, node->view->state_epoch, node->view->state_position, .is_provisional = true,
+        .level = hm_state_feature(node->control.state)};
+    hm_restore_marker_write_request(&provisional, &marker);
     const struct hm_bytes requests[] = {hm_buf_view(&body), hm_buf_view(&marker)};
     const size_t count = HM_COUNT(requests);
     enum hm_status status =

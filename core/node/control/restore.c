@@ -454,7 +454,8 @@ enum hm_status hm_restore(const struct hm_restore_config *config, struct hm_back
     restoring.survivor = config->self;
     const struct hm_view *view = hm_state_view(check->state);
     restoring.marker =
-        (struct hm_restore_marker){restoring.generation, view->state_epoch, view->state_position};
+        (struct hm_restore_marker){restoring.generation, view->state_epoch, view->state_position,
+                                   .level = hm_state_feature(check->state)};
     hm_upgrade_hold_add_to_backup(check, &config->self, restoring.generation);
     hm_feature_hold_lower_level(check->state, &restoring.survivor);
     restoring.logs = hm_logs_new(&(struct hm_logs_config){

@@ -1,14 +1,9 @@
 #include "core/state/sites/kept_rules.h"
 
-#include "core/service/traffic_split.h"
-
 #include <hivemind/sites.h>
 
 /* The most bytes that the header of a report, or the sizes of one rule, occupy. */
 static constexpr size_t OVERHEAD_BYTES_MAX = 32;
-
-/* An encoded rule begins with the position of its scope in this table. */
-static const char *const scopes[] = {HM_SCOPE_SITES, HM_SCOPE_SPLITS};
 
 void hm_kept_rules_fini(struct hm_kept_rules *kept)
 {
@@ -20,29 +15,19 @@ void hm_kept_rules_fini(struct hm_kept_rules *kept)
 
 static void put_rule(struct hm_buf *out, const struct hm_record *rule)
 {
-    hm_put_u8(out, hm_name_is(&rule->scope, HM_SCOPE_SPLITS));
+    hm_put_u8(out, (uint8_t)(hm_kept_kind_find(rule->scope.text) - hm_kept_kinds));
     hm_wire_put_bytes(out, rule->key);
     hm_wire_put_bytes(out, rule->value);
 }
 
 void hm_kept_rules_encode(const struct hm_records *records, struct hm_buf *out)
 {
-    HM_EACH(scopes, HM_COUNT(scopes), scope) {
-        const struct hm_range range = hm_records_range(records, *scope);
+    HM_EACH(hm_kept_kinds, HM_KEPT_KIND_COUNT, kind) {
+        const struct hm_range range = hm_records_range(records, kind->scope);
         for (size_t i = range.first; i < range.end; i++) {
             put_rule(out, records->items[i]);
         }
     }
-}
-
-static bool has_valid_name(const struct hm_record *rule)
-{
-    if (hm_name_is(&rule->scope, HM_SCOPE_SITES)) {
-        return hm_name_is_vhost(rule->key);
-    }
-    struct hm_name service;
-    return hm_name_set(&service, (const char *)rule->key.data, rule->key.size) &&
-           hm_name_is_service(&service);
 }
 
 /* No command could decide a name with capital letters. */
@@ -55,14 +40,15 @@ void hm_kept_rules_decode(struct hm_kept_rules *kept, struct hm_bytes list)
 {
     struct hm_reader in = hm_reader_of(list);
     while (hm_reader_left(&in)) {
-        const uint8_t scope = hm_get_u8(&in);
+        const uint8_t position = hm_get_u8(&in);
         struct hm_record rule = {.key = hm_wire_get_sized(&in, HM_WIRE_TEXT_BYTES_MAX)};
         rule.value = hm_wire_get_sized(&in, HM_WIRE_STORED_BYTES_MAX);
-        if (in.bad || scope >= HM_COUNT(scopes)) {
+        if (in.bad || position >= HM_KEPT_KIND_COUNT) {
             return;
         }
-        rule.scope = hm_name_of(scopes[scope]);
-        if (has_valid_name(&rule) && is_lower_case(rule.key)) {
+        const struct hm_kept_kind *kind = &hm_kept_kinds[position];
+        rule.scope = hm_name_of(kind->scope);
+        if (kind->is_name(rule.key) && is_lower_case(rule.key)) {
             hm_records_load(&kept->records, &rule);
         }
     }
@@ -72,11 +58,11 @@ void hm_kept_rules_decode(struct hm_kept_rules *kept, struct hm_bytes list)
 
 void hm_kept_rules_add_missing(struct hm_kept_rules *kept, const struct hm_records *records)
 {
-    HM_EACH(scopes, HM_COUNT(scopes), scope) {
-        const struct hm_range range = hm_records_range(records, *scope);
+    HM_EACH(hm_kept_kinds, HM_KEPT_KIND_COUNT, kind) {
+        const struct hm_range range = hm_records_range(records, kind->scope);
         for (size_t i = range.first; i < range.end; i++) {
             const struct hm_record rule = {records->items[i]->scope, records->items[i]->key};
-            if (has_valid_name(&rule) && !hm_records_of(&kept->records, *scope, rule.key)) {
+            if (kind->is_name(rule.key) && !hm_records_of(&kept->records, kind->scope, rule.key)) {
                 hm_records_load(&kept->records, &rule);
             }
         }
@@ -135,7 +121,9 @@ void hm_kept_rules_release(struct hm_kept_rules *kept, const struct hm_records *
     const struct decisions decisions = {records, decided, marker.index};
     struct hm_records remaining = {};
     HM_EACH(kept->records.items, kept->records.count, rule) {
-        if (marker.generation && !follows_cluster(&decisions, *rule)) {
+        const bool is_keepable =
+            marker.generation && marker.level >= hm_kept_kind_find((*rule)->scope.text)->level;
+        if (is_keepable && !follows_cluster(&decisions, *rule)) {
             hm_records_load(&remaining, *rule);
         }
     }
@@ -170,11 +158,15 @@ void hm_kept_report_write(const struct hm_kept_rules *kept, const struct hm_reco
     }
     HM_LOCAL(hm_buf, list);
     size_t count = 0;
-    HM_EACH(kept->records.items, kept->records.count, rule) {
-        const size_t size = (*rule)->key.size + (*rule)->value.size + 2 * OVERHEAD_BYTES_MAX;
-        if (count < HM_KEPT_REPORT_NAMES_MAX && list.size + size <= HM_KEPT_REPORT_BYTES_MAX) {
-            put_rule(&list, *rule);
-            count++;
+    HM_EACH(hm_kept_kinds, HM_KEPT_KIND_COUNT, kind) {
+        const struct hm_range range = hm_records_range(&kept->records, kind->scope);
+        for (size_t i = range.first; i < range.end && count < HM_KEPT_REPORT_NAMES_MAX; i++) {
+            const struct hm_record *rule = kept->records.items[i];
+            const size_t size = rule->key.size + rule->value.size + 2 * OVERHEAD_BYTES_MAX;
+            if (list.size + size <= HM_KEPT_REPORT_BYTES_MAX) {
+                put_rule(&list, rule);
+                count++;
+            }
         }
     }
     hm_put_varint(out, newest_generation);

@@ -1,9 +1,10 @@
-/* The sites and splits that an nginx node keeps after a restore, because they differ from the
+/* The rules (kept_kinds.h) that an nginx node keeps after a restore, because they differ from the
  * restored records (restore_records.h). The node routes by them, and reports them in its record of
  * HM_SCOPE_KEPT_RULES. A report is untrusted: commands compare with it, but the cluster never
  * adopts it. No I/O. */
 #pragma once
 
+#include "core/state/sites/kept_kinds.h"
 #include "core/state/sites/restore_records.h"
 #include "core/state/sites/site_preview.h"
 
@@ -12,24 +13,24 @@ constexpr size_t HM_KEPT_REPORT_NAMES_MAX = 4096;
 
 /* A zeroed struct is empty. */
 struct hm_kept_rules {
-    /* Records of HM_SCOPE_SITES and HM_SCOPE_SPLITS. An empty value means that nginx has no such
-     * record. */
+    /* Records of the kept kinds. An empty value means that nginx has no such record. */
     struct hm_records records;
     uint64_t generation; /* of the marker since which the rules are kept */
 };
 
 void hm_kept_rules_fini(struct hm_kept_rules *kept);
 
-/* Appends the sites and splits of any table of records. */
+/* Appends the rules of any table of records. */
 void hm_kept_rules_encode(const struct hm_records *records, struct hm_buf *out);
 /* Adds the rules of such an untrusted list. Skips invalid names, and stops at malformed bytes. */
 void hm_kept_rules_decode(struct hm_kept_rules *kept, struct hm_bytes list);
 
-/* Adds an empty rule for each site and split that only `records` has. */
+/* Adds an empty rule for each name that only `records` has. */
 void hm_kept_rules_add_missing(struct hm_kept_rules *kept, const struct hm_records *records);
 /* Removes the rules that follow the cluster: those that equal its records, and those that were
- * changed or decided after their marker. Without that marker, no rule remains. `decided` has the
- * further names that a command is about to decide, in HM_SCOPE_SITES; it may be nullptr. */
+ * changed or decided after their marker. Without that marker, no rule remains, nor does a kind
+ * that needs a higher level than the marker has. `decided` has the further names that a command is
+ * about to decide, in HM_SCOPE_SITES; it may be nullptr. */
 void hm_kept_rules_release(struct hm_kept_rules *kept, const struct hm_records *records,
                            const struct hm_records *decided);
 /* Returns the records by which nginx routes. The result is `records`, or belongs to the zeroed

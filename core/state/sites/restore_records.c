@@ -1,9 +1,8 @@
 #include "core/state/sites/restore_records.h"
 
-#include "core/service/traffic_split.h"
+#include "core/state/sites/kept_kinds.h"
 #include "core/state/view/conditional_write.h"
-
-#include <string.h>
+#include "core/wire/feature.h"
 
 #define MARKER_PREFIX "marker "
 #define SETTLED_KEY   "settled"
@@ -24,6 +23,9 @@ void hm_restore_marker_write_request(const struct hm_restore_marker *marker, str
     hm_put_varint(&value, marker->epoch);
     hm_put_varint(&value, marker->position);
     hm_put_u8(&value, marker->is_provisional);
+    if (marker->level >= HM_FEATURE_3_1) {
+        hm_put_u32(&value, marker->level);
+    }
     struct hm_change change = {hm_name_of(HM_SCOPE_RESTORE), hm_buf_view(&key), true,
                                hm_buf_view(&value)};
     hm_message_encode(out, &HM_MSG(request_write, .changes = &change, .changes_count = 1));
@@ -45,6 +47,7 @@ bool hm_restore_marker_next(const struct hm_records *records, size_t *cursor,
         marker.epoch = hm_get_varint(&in);
         marker.position = hm_get_varint(&in);
         marker.is_provisional = hm_get_u8(&in) != 0;
+        marker.level = hm_reader_left(&in) ? hm_get_u32(&in) : 0;
         HM_LOCAL(hm_buf, key);
         write_marker_key(marker.generation, &key);
         if (!in.bad && marker.generation && hm_bytes_equal(record->key, hm_buf_view(&key))) {
@@ -81,7 +84,7 @@ struct hm_bytes hm_restore_decision_key(const char *scope, struct hm_bytes name,
                                         struct hm_arena *arena)
 {
     HM_LOCAL(hm_buf, key);
-    hm_buf_append_text(&key, strcmp(scope, HM_SCOPE_SPLITS) == 0 ? "split " : "site ");
+    hm_buf_printf(&key, "%s ", hm_kept_kind_find(scope)->word);
     hm_buf_append(&key, name.data, name.size);
     return hm_arena_copy(arena, hm_buf_view(&key));
 }

@@ -1,10 +1,10 @@
-/* The records that let nginx keep its sites and splits after a restore or a recovery. They are
+/* The records that let nginx keep its rules after a restore or a recovery. They are
  * written by ordinary writes, at any feature level, so that voters of release 2.1 have them too.
  * The keys in HM_SCOPE_RESTORE are:
  *
  * - "marker GENERATION": a restore or recovery, and the position from which it continues.
- * - "site NAME" and "split SERVICE": a decision. After the earlier markers, the name follows the
- *   cluster.
+ * - "WORD NAME", with the word of a kind in kept_kinds.h: a decision. After the earlier markers,
+ *   the name follows the cluster.
  * - "settled": the log time since which no nginx has reported a differing name.
  *
  * No I/O. */
@@ -23,6 +23,7 @@ struct hm_restore_marker {
     /* The survivor of a recovery may not have applied its whole log, so the position can be too
      * early. The leader corrects such a marker. */
     bool is_provisional;
+    uint32_t level; /* the feature level of the restored state; the record omits a level below 14 */
     uint64_t index; /* of the record; not part of its value */
 };
 
@@ -37,7 +38,7 @@ void hm_restore_marker_write_request(const struct hm_restore_marker *marker, str
 [[nodiscard]] struct hm_restore_marker hm_restore_marker_find(const struct hm_records *records,
                                                               uint64_t generation);
 
-/* Returns the key of a decision, in `arena`. `scope` is HM_SCOPE_SITES or HM_SCOPE_SPLITS. */
+/* Returns the key of a decision, in `arena`. `scope` belongs to a kept kind. */
 [[nodiscard]] struct hm_bytes hm_restore_decision_key(const char *scope, struct hm_bytes name,
                                                       struct hm_arena *arena);
 /* Returns true if a marker exists, and the decision with this key is missing or older. */

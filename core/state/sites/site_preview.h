@@ -21,8 +21,8 @@ struct hm_site_preview {
 HM_MUST_USE bool hm_site_preview_make(struct hm_site_preview *preview, const struct hm_state *state,
                                       const struct hm_request_sites *request);
 /* Sets `records` of a zeroed preview to `old` with other rules, as if a command had changed them.
- * `rules` has records of HM_SCOPE_SITES and HM_SCOPE_SPLITS, which are copied. An empty value
- * deletes the split, or the declaration and its grant. */
+ * `rules` has records of the kinds in kept_kinds.h, which are copied. An empty value deletes the
+ * record, and the grant of a declaration. */
 void hm_site_preview_replace(struct hm_site_preview *preview, const struct hm_records *old,
                              const struct hm_records *rules);
 void hm_site_preview_fini(struct hm_site_preview *preview);

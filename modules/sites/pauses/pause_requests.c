@@ -75,10 +75,10 @@ static bool has_reserved_name(const struct hm_module_ctx *ctx, const struct hm_n
 }
 
 /* Returns true if a pause, a site or an instance names the service. */
-static bool is_known(const struct hm_module_ctx *ctx, const struct hm_name *service)
+static bool is_known(const struct hm_module_ctx *ctx, const struct hm_confirmed_change *change)
 {
-    return hm_role_record(ctx, HM_SCOPE_PAUSES, hm_name_bytes(service)) ||
-           hm_service_is_declared(hm_module_records(ctx), service) ||
+    const struct hm_name *service = &change->service;
+    return change->previous.size || hm_service_is_declared(hm_module_records(ctx), service) ||
            find_cause(ctx, service) != HM_CAUSE_NO_INSTANCE || has_reserved_name(ctx, service);
 }
 
@@ -105,7 +105,7 @@ static enum hm_status read_pause(const struct hm_module_ctx *ctx, struct hm_byte
                       service, HM_FEATURE_3_0);
         return HM_WRONG_FEATURE;
     }
-    if (!is_known(ctx, &change->service)) {
+    if (!is_known(ctx, change)) {
         hm_buf_printf(why,
                       "cannot pause service %s: no instance or site names it. To list all "
                       "services, run `hivemind services`",
@@ -144,6 +144,18 @@ static void describe_change(const struct hm_module_ctx *ctx,
 static const struct hm_confirmed_kind pause_kind = {HM_SCOPE_PAUSES, HM_NGINX_REQUEST_PAUSE,
                                                     explain_failure, describe_change};
 
+/* If only the restored state has a pause, the change still replaces that pause. */
+static void read_previous(const struct hm_module_ctx *ctx, struct hm_confirmed_change *change)
+{
+    const struct hm_module_record *record =
+        hm_role_record(ctx, HM_SCOPE_PAUSES, hm_name_bytes(&change->service));
+    hm_confirmed_change_read_previous(change, ctx);
+    if (record && change->previous.size == 0) {
+        const struct hm_pause restored = hm_pause_read(record->value);
+        hm_pause_write(&restored, &change->previous);
+    }
+}
+
 void hm_pause_requests_set(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     HM_LOCAL(hm_confirmed_change, change);
@@ -156,19 +168,14 @@ void hm_pause_requests_set(struct hm_module_ctx *ctx, const struct hm_role_reque
     (void)hm_text_line(&body, &line);
     if (!hm_confirmed_change_read_head(&change, ctx, &line, &why)) {
         status = HM_BAD_ARGUMENT;
-    } else if (body.size) {
-        status = read_pause(ctx, body, &change, &why);
+    } else {
+        read_previous(ctx, &change);
+        status = body.size ? read_pause(ctx, body, &change, &why) : HM_OK;
     }
     if (status != HM_OK) {
         hm_module_reply(ctx, request->token,
                         &(struct hm_reply){.status = status, .reason = hm_buf_view(&why)});
         return;
     }
-    const struct hm_module_record *record =
-        hm_role_record(ctx, HM_SCOPE_PAUSES, hm_name_bytes(&change.service));
-    if (record) {
-        const struct hm_pause previous = hm_pause_read(record->value);
-        hm_pause_write(&previous, &change.previous);
-    }
-    hm_confirmed_changes_begin(ctx, &change, nullptr);
+    hm_confirmed_changes_begin(ctx, &change);
 }

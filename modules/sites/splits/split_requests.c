@@ -5,7 +5,6 @@
 #include "core/service/availability.h"
 #include "core/service/traffic_split.h"
 #include "core/state/sites/declared_sites.h"
-#include "core/state/sites/kept_rules.h"
 #include "modules/sites/confirmed_changes.h"
 #include "modules/sites/setting_review.h"
 #include "ngx_hivemind/protocol/requests.h"
@@ -224,20 +223,6 @@ void hm_split_requests_get(struct hm_module_ctx *ctx, const struct hm_role_reque
 
 /* ---- changes ---- */
 
-/* After a restore, the previous split is the split that nginx keeps. */
-static void read_previous(const struct hm_module_ctx *ctx, struct hm_confirmed_change *change)
-{
-    HM_LOCAL(hm_kept_report, kept);
-    const struct hm_records *records = hm_module_records(ctx);
-    const struct hm_bytes service = hm_name_bytes(&change->service);
-    hm_kept_reports_merge(&kept, records, nullptr);
-    const struct hm_record *in_nginx = hm_records_of(&kept.rules.records, HM_SCOPE_SPLITS, service);
-    const struct hm_record *record = hm_records_of(records, HM_SCOPE_SPLITS, service);
-    const struct hm_bytes committed = record ? record->value : (struct hm_bytes){};
-    change->is_previous_kept = in_nginx && !hm_bytes_equal(in_nginx->value, committed);
-    hm_buf_set(&change->previous, in_nginx ? in_nginx->value : committed);
-}
-
 /* Parses and validates a request. Returns an error status after appending the reason to `why`. */
 static enum hm_status read_change(struct hm_module_ctx *ctx, struct hm_bytes body,
                                   struct hm_confirmed_change *pending, struct hm_buf *why)
@@ -257,7 +242,7 @@ static enum hm_status read_change(struct hm_module_ctx *ctx, struct hm_bytes bod
         return HM_CONFLICT;
     }
     hm_split_write(&change.split, &pending->value);
-    read_previous(ctx, pending);
+    hm_confirmed_change_read_previous(pending, ctx);
     (void)hm_split_read(hm_buf_view(&pending->previous), &change.previous, nullptr);
     enum hm_status status = change.split.count ? check_instances(ctx, &change, why) : HM_OK;
     return status == HM_OK && !is_forced ? check_sites(ctx, &change, why) : status;
@@ -301,12 +286,10 @@ static void describe_change(const struct hm_module_ctx *ctx,
 static const struct hm_confirmed_kind split_kind = {HM_SCOPE_SPLITS, HM_NGINX_REQUEST_SPLIT,
                                                     explain_failure, describe_change};
 
-/* After a restore, the write also has the decision. */
 void hm_split_requests_set(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     HM_LOCAL(hm_confirmed_change, change);
     HM_LOCAL(hm_buf, why);
-    HM_LOCAL(hm_arena, arena);
     change.kind = &split_kind;
     change.token = request->token;
     enum hm_status status = read_change(ctx, request->body, &change, &why);
@@ -315,9 +298,5 @@ void hm_split_requests_set(struct hm_module_ctx *ctx, const struct hm_role_reque
                         &(struct hm_reply){.status = status, .reason = hm_buf_view(&why)});
         return;
     }
-    const struct hm_module_change decision = {
-        hm_name_of(HM_SCOPE_RESTORE),
-        hm_restore_decision_key(HM_SCOPE_SPLITS, hm_name_bytes(&change.service), &arena), true};
-    const bool decides = hm_restore_needs_decision(hm_module_records(ctx), decision.key);
-    hm_confirmed_changes_begin(ctx, &change, decides ? &decision : nullptr);
+    hm_confirmed_changes_begin(ctx, &change);
 }

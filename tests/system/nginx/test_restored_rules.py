@@ -1,8 +1,10 @@
-"""Tests that nginx keeps its sites and splits after a restore, until a command decides them."""
+"""Tests that nginx keeps its sites, splits and pauses after a restore, until a command decides them."""
 
 import json
 import re
+import shlex
 import shutil
+import subprocess
 import urllib.error
 import urllib.request
 
@@ -10,7 +12,7 @@ import pytest
 
 import namespaces
 import previous_release
-from cluster import HIVEMIND, Cluster, free_ports, hivemind, until
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
 from propagation import wait_until_applied
 from secure import run_ok
 from site_cluster import GeneratedProxy, Sites, start_application
@@ -36,9 +38,11 @@ def restore(control):
     control.kill()
     shutil.rmtree(control.data)
     control.file.write_text(control.file.read_text().replace("bootstrap: true, ", ""))
-    done = hivemind("control", "restore", control.cluster.dir / "backup", "-c", control.file, "--yes")
+    done = subprocess.run([control.program, "control", "restore", control.cluster.dir / "backup", "-c", control.file, "--yes"],
+                          env=ENVIRONMENT, text=True, capture_output=True, check=False)
     assert done.returncode == 0 and "`hivemind doctor`" in done.stdout, done
     until("the restored node is ready", control.start().is_healthy, 60)
+    return done.stdout
 
 
 def find_problem(control):
@@ -184,6 +188,89 @@ def test_a_deployment_waits_for_the_decision_and_the_advice_keeps_renamed_sites(
         run_ok(first, "drain crm")
         refused = first.cli("drain cart")
         assert refused.returncode == 1 and "previews, use --force" in refused.stderr, refused
+
+
+def read_statuses(proxies, name, source="127.0.0.1"):
+    return {response[:3] for response in responses(proxies, name, source=source)}
+
+
+def test_a_restore_neither_ends_nor_revives_a_pause():
+    with Sites() as sites:
+        control, host, proxies = sites.control, sites.hosts[0], sites.proxies
+        for service in "shop", "blog", "cart":
+            run_service(host, service)
+        apply(control, OPEN_SHOP, site(BLOG, "blog"), site(CART, "cart"))
+        run_ok(control, "pause blog")
+        back_up(control)
+        run_ok(control, "resume blog")
+        run_ok(control, "pause shop --for 4h", "--except", OFFICE, "--message", "It's noon")
+        run_ok(control, "pause cart --for 1s")
+        run_service(host, "wiki")  # the restored cluster will know nothing of this service
+        run_ok(control, "pause wiki")
+        run_ok(host, "withdraw wiki --force")
+        notes = restore(control)
+        assert "nginx keeps the sites, splits and pauses" in notes and "Repeat `hivemind pause`" not in notes, notes
+
+        await_problem(control, "h0-nginx", "h1-nginx")
+        proxies[0].stop()
+        proxies[0].start()
+        until("both nodes follow the cluster", lambda: "2 of 2" in try_apply(control, OPEN_SHOP).stdout)
+        sites.expect("200 blog /", BLOG)
+        sites.expect("200 shop /", SHOP, "/", OFFICE)
+        assert read_statuses(proxies, SHOP) == read_statuses(proxies, CART) == {"503"}
+
+        # An undecided pause does not hold up a deployment.
+        until("the host has rejoined", lambda: host.name in control.members() and host.is_healthy(), 60)
+        wait_until_applied(control, host)
+        run_ok(host, "drain shop")
+        run_ok(host, "undrain shop")
+        sites.expect("200 shop /", SHOP, "/", OFFICE)
+
+        problem = json.loads(find_problem(control))["what"]
+        keep, revert = (re.findall("`hivemind (.*?)`", part) for part in problem.split("To use the restored rules"))
+        assert [command.split()[:2] for command in keep] == [["resume", "blog"], ["pause", "cart"], ["pause", "shop"], ["pause", "wiki"]], problem
+        assert revert[0].startswith("pause blog --for ") and revert[1:] == ["resume cart", "resume shop", "resume wiki"], problem
+        for command in keep[0], "resume cart", *keep[2:]:
+            output = run_ok(control, *shlex.split(command))
+            assert "2 of 2" in output and "changed nothing" not in output, output
+        assert read_statuses(proxies, BLOG) == read_statuses(proxies, CART) == read_statuses(proxies, SHOP, OFFICE) == {"200"}
+        assert read_statuses(proxies, SHOP) == {"503"}
+        assert {pause["service"]: pause["message"] for pause in control.json("pause")} == {"shop": "It's noon", "wiki": ""}
+        assert not find_problem(control)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("restores_with_previous", [True, False])
+def test_pauses_follow_the_restored_state_in_a_mixed_cluster(restores_with_previous):
+    """A control node of the previous release could not end a pause that nginx keeps."""
+    old_program = previous_release.build() / "bin" / "hivemind"
+    namespaces.enter()
+    with Cluster() as cluster:
+        first, second = free_ports(2)
+        control = cluster.add("c1", first, "control", "control: {bootstrap: true, unresponsive_grace: 8s}\n")
+        host = cluster.add("h1", second, "host", f"join: ['127.0.0.1:{first}']\n")
+        control.program = host.program = old_program
+        for node in control, host:
+            until(f"{node.name} is ready", node.start().is_healthy)
+        with GeneratedProxy(cluster, "front", first) as proxy:
+            for service in "shop", "blog":
+                run_service(host, service)
+            apply(control, OPEN_SHOP, site(BLOG, "blog"))
+            run_ok(control, "pause blog")
+            back_up(control)
+            run_ok(control, "resume blog")
+            run_ok(control, "pause shop")
+            apply(control, CLOSED_SHOP)
+            control.program = old_program if restores_with_previous else HIVEMIND
+            assert "Repeat `hivemind pause`" in restore(control)
+
+            problem = await_problem(control, "front")
+            assert SHOP in problem and "the pause of" not in problem, problem
+            until("the pauses of the backup apply", lambda: (proxy.get(SHOP)[:3], proxy.get(BLOG)[:3]) == ("200", "503"))
+            assert responses([proxy], SHOP, "/admin") == {"403"}
+            run_ok(control, "pause shop")
+            run_ok(control, "resume blog")
+            assert (read_statuses([proxy], SHOP), read_statuses([proxy], BLOG)) == ({"503"}, {"200"})
 
 
 @pytest.mark.full

@@ -1,7 +1,9 @@
-/* Tests which sites and splits nginx keeps after a restore, and when the leader forgets the
+/* Tests which rules nginx keeps after a restore, and when the leader forgets the
  * restore. Two state machines with the same first events are the lost cluster and its restored
  * backup. */
+#include "core/service/service_pause.h"
 #include "core/service/traffic_split.h"
+#include "core/wire/feature.h"
 #include "ngx_hivemind/node/rule_copy.h"
 #include "tests/unit/state/sites/site_world.h"
 
@@ -57,17 +59,23 @@ static void write_marker(struct world *world, const struct hm_restore_marker *ma
     assert_int_equal(apply(world, &message), HM_OK);
 }
 
-static struct hm_restore_marker restore(struct world *world)
+static struct hm_restore_marker restore_at_level(struct world *world, uint32_t level)
 {
     const struct hm_view *view = view_of(world);
     const struct hm_restore_marker marker = {(view->epoch + HM_EPOCH_RECOVERY) << 32 | 7,
-                                             view->state_epoch, view->state_position};
+                                             view->state_epoch, view->state_position,
+                                             .level = level};
     const struct hm_message request =
         HM_MSG(request_recover, .history = {{8}}, .survivor = member_of(world, 9, "c9", "control"),
                .key = key_of(world, 9));
     assert_int_equal(apply(world, &request), HM_OK);
     write_marker(world, &marker);
     return marker;
+}
+
+static struct hm_restore_marker restore(struct world *world)
+{
+    return restore_at_level(world, HM_FEATURE_LEVEL);
 }
 
 static void assert_names(const struct hm_kept_rules *kept, const char *expected)
@@ -287,7 +295,135 @@ TEST(a_malformed_list_yields_only_its_valid_names)
     static const uint8_t list[] = "\0\3a;b\0"
                                   "\1\3WEB\0"
                                   "\1\3web\0"
-                                  "\2\1x\0";
+                                  "\2\3a;b\0"
+                                  "\3\1x\0"
+                                  "\1\1y\0";
     hm_kept_rules_decode(&kept, (struct hm_bytes){list, sizeof list - 1});
     assert_names(&kept, "web");
+}
+
+/* ---- pauses ---- */
+
+#define OVERDUE_PAUSE "1000 - "
+
+/* The backup pauses the blog. Afterward, the blog is resumed, and the shop is paused. */
+static void begin_paused_history(struct history *history)
+{
+    struct world *lost = &history->lost, *worlds[] = {lost, &history->restored};
+    HM_EACH(worlds, HM_COUNT(worlds), world) {
+        begin_backup(*world);
+        assert_int_equal(write_record(*world, HM_SCOPE_PAUSES, "blog", OVERDUE_PAUSE), HM_OK);
+    }
+    struct hm_change resumption = {hm_name_of(HM_SCOPE_PAUSES), hm_bytes_of_text("blog")};
+    assert_int_equal(
+        apply(lost, &HM_MSG(request_write, .changes = &resumption, .changes_count = 1)), HM_OK);
+    assert_int_equal(write_record(lost, HM_SCOPE_PAUSES, "shop", OVERDUE_PAUSE), HM_OK);
+    hm_rule_copy_update(&history->copy, view_of(lost), true);
+}
+
+TEST(a_restore_neither_ends_nor_revives_a_pause)
+{
+    HM_LOCAL(history, history);
+    HM_LOCAL(hm_site_preview, overlay);
+    struct world *world = &history.restored;
+    begin_paused_history(&history);
+    restore(world);
+    assert_kept(&history, "blog shop");
+    const struct hm_records *records =
+        hm_kept_rules_apply(&history.copy.kept, &view_of(world)->records, &overlay);
+    assert_non_null(hm_records_of(records, HM_SCOPE_PAUSES, hm_bytes_of_text("shop")));
+    assert_null(hm_records_of(records, HM_SCOPE_PAUSES, hm_bytes_of_text("blog")));
+    assert_int_equal(write_record(world, HM_SCOPE_RESTORE, "split shop", ""), HM_OK);
+    assert_kept(&history, "blog shop");
+    assert_int_equal(write_record(world, HM_SCOPE_RESTORE, "pause shop", ""), HM_OK);
+    assert_kept(&history, "blog");
+    assert_int_equal(write_record(world, HM_SCOPE_PAUSES, "blog", "2000 - "), HM_OK);
+    assert_kept(&history, "");
+}
+
+TEST(pauses_follow_a_restored_state_of_the_previous_release)
+{
+    HM_LOCAL(history, history);
+    begin_paused_history(&history);
+    declare(&history.lost, WIKI, "wiki", "private");
+    hm_rule_copy_update(&history.copy, view_of(&history.lost), true);
+    restore_at_level(&history.restored, HM_FEATURE_3_0);
+    assert_kept(&history, WIKI);
+}
+
+TEST(a_rollback_ends_the_pauses_that_an_earlier_restore_has_kept)
+{
+    HM_LOCAL(history, history);
+    begin_paused_history(&history);
+    restore(&history.restored);
+    assert_kept(&history, "blog shop");
+    const struct hm_restore_marker first =
+        hm_restore_marker_newest(&view_of(&history.restored)->records);
+    const struct hm_restore_marker rollback = {first.generation + 1, first.epoch, first.position,
+                                               .level = HM_FEATURE_3_0};
+    write_marker(&history.restored, &rollback);
+    assert_kept(&history, "");
+}
+
+/* The decoder of release 3.0 stops at the first pause. */
+TEST(pauses_are_encoded_last)
+{
+    HM_LOCAL(hm_kept_rules, kept);
+    HM_LOCAL(hm_buf, copy);
+    HM_LOCAL(hm_buf, report);
+    HM_LOCAL(history, history);
+    static const uint8_t list[] = "\0\3a.b\0"
+                                  "\1\3web\0"
+                                  "\2\3web\0";
+    const struct hm_bytes bytes = {list, sizeof list - 1};
+    hm_kept_rules_decode(&kept, bytes);
+    hm_kept_rules_encode(&kept.records, &copy);
+    assert_true(hm_bytes_equal(hm_buf_view(&copy), bytes));
+    begin_history(&history);
+    restore(&history.restored);
+    hm_kept_report_write(&kept, &view_of(&history.restored)->records, &report);
+    assert_memory_equal(report.data + report.size - bytes.size, bytes.data, bytes.size);
+}
+
+TEST(no_decision_hides_a_marker)
+{
+    HM_LOCAL(history, history);
+    struct world *world = &history.restored;
+    begin_history(&history);
+    const struct hm_restore_marker marker = restore(world);
+    HM_EACH(hm_kept_kinds, HM_KEPT_KIND_COUNT, kind) {
+        HM_LOCAL(hm_buf, key);
+        hm_buf_set(&key,
+                   hm_restore_decision_key(kind->scope, hm_bytes_of_text("a"), &world->arena));
+        assert_int_equal(write_record(world, HM_SCOPE_RESTORE, hm_buf_text(&key), ""), HM_OK);
+    }
+    assert_int_equal(hm_restore_marker_newest(&view_of(world)->records).generation,
+                     marker.generation);
+}
+
+static void assert_pause_command(const char *value, const char *expected)
+{
+    HM_LOCAL(hm_buf, command);
+    hm_kept_kind_find(HM_SCOPE_PAUSES)
+        ->write_command("shop", hm_bytes_of_text(value), 5000, &command);
+    assert_string_equal(hm_buf_text(&command), expected);
+}
+
+TEST(the_command_of_a_pause_repeats_its_options_as_single_words)
+{
+    HM_LOCAL(hm_buf, long_list);
+    assert_pause_command("", "hivemind resume shop");
+    assert_pause_command(OVERDUE_PAUSE, "hivemind pause shop");
+    assert_pause_command("invalid", "hivemind pause shop");
+    assert_pause_command("5001 - ", "hivemind pause shop --for 1m");
+    assert_pause_command("99999999999999 - ", "hivemind pause shop --for 10080m");
+    assert_pause_command("125000 10.0.0.7 Back $(soon)",
+                         "hivemind pause shop --for 2m --except 10.0.0.7 --message 'Back $(soon)'");
+    assert_pause_command(OVERDUE_PAUSE "`, `reboot", "hivemind pause shop --message TEXT");
+    hm_buf_append_text(&long_list, "1000 10.0.0.1");
+    for (unsigned i = 2; i < 100; i++) {
+        hm_buf_printf(&long_list, ",10.0.0.%u", i);
+    }
+    hm_buf_append_text(&long_list, " ");
+    assert_pause_command(hm_buf_text(&long_list), "hivemind pause shop --except NETWORKS");
 }

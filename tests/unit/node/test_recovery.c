@@ -195,6 +195,7 @@ TEST(the_marker_of_a_recovery_gets_the_last_position_of_the_log)
     assert_int_equal(marker.epoch, HM_EPOCH_FIRST + HM_EPOCH_RECOVERY);
     assert_int_equal(marker.position, position);
     assert_false(marker.is_provisional);
+    assert_int_equal(marker.level, HM_FEATURE_LEVEL);
     end(&survivor);
 }
 

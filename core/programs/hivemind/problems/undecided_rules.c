@@ -1,6 +1,8 @@
 #include "core/programs/hivemind/problems/undecided_rules.h"
 
-#include "core/service/traffic_split.h"
+#include "core/state/sites/kept_kinds.h"
+
+#include <hivemind/system.h>
 
 #include <string.h>
 
@@ -17,7 +19,7 @@ struct choice {
     bool deletes_first;
     bool needs_apply;
     struct hm_buf deletions;
-    struct hm_buf splits;
+    struct hm_buf settings; /* the commands of the other kinds */
 };
 
 /* Each command follows a separator. */
@@ -28,7 +30,7 @@ static void add_command(struct hm_buf *commands, const char *command)
 
 static size_t measure_commands(const struct choice *choice)
 {
-    return choice->deletions.size + choice->splits.size +
+    return choice->deletions.size + choice->settings.size +
            (choice->needs_apply ? strlen(choice->apply_command) : 0);
 }
 
@@ -44,54 +46,49 @@ static const char *list_commands(const struct choice *choice, struct hm_buf *out
     if (!choice->deletes_first) {
         hm_buf_append(out, choice->deletions.data, choice->deletions.size);
     }
-    hm_buf_append(out, choice->splits.data, choice->splits.size);
+    hm_buf_append(out, choice->settings.data, choice->settings.size);
     return hm_buf_text(out) + strlen(", ");
 }
 
 static void free_choice(struct choice *choice)
 {
     hm_buf_fini(&choice->deletions);
-    hm_buf_fini(&choice->splits);
+    hm_buf_fini(&choice->settings);
 }
 
-static void add_site(struct choice *choice, const char *site, const json_t *entry)
-{
-    if (!json_is_true(json_object_get(entry, choice->key))) {
-        HM_LOCAL(hm_buf, command);
-        const char *quote = *site == '*' ? "'" : "";
-        hm_buf_printf(&command, "hivemind site delete %s%s%s", quote, site, quote);
-        add_command(&choice->deletions, hm_buf_text(&command));
-    } else {
-        choice->needs_apply = true;
-    }
-}
-
-static void add_split(struct choice *choice, const char *service, const json_t *entry)
+static void add_rule(struct choice *choice, const struct hm_kept_kind *kind, const json_t *entry)
 {
     HM_LOCAL(hm_buf, command);
-    struct hm_split split;
-    (void)hm_split_read(hm_bytes_of_text(hm_json_text_at(entry, choice->key)), &split, nullptr);
-    hm_split_write_command(service, &split, false, &command);
-    add_command(&choice->splits, hm_buf_text(&command));
+    const char *name = hm_json_text_at(entry, kind->word);
+    if (kind->normalize) {
+        const struct hm_bytes value = hm_bytes_of_text(hm_json_text_at(entry, choice->key));
+        kind->write_command(name, value, hm_wall_ms(), &command);
+        add_command(&choice->settings, hm_buf_text(&command));
+    } else if (json_is_true(json_object_get(entry, choice->key))) {
+        choice->needs_apply = true;
+    } else {
+        kind->write_command(name, (struct hm_bytes){}, 0, &command);
+        add_command(&choice->deletions, hm_buf_text(&command));
+    }
 }
 
 /* Ignores an invalid name, which could add words to a command. */
 static void add_name(struct choice *kept, struct choice *restored, const json_t *entry,
                      struct hm_buf *names)
 {
-    const char *separator = names->size ? ", " : "";
-    const char *site = hm_json_text_at(entry, "site");
-    const char *split = hm_json_text_at(entry, "split");
-    struct hm_name service;
-    if (hm_name_is_vhost(hm_bytes_of_text(site))) {
-        hm_buf_printf(names, "%s%s", separator, site);
-        add_site(kept, site, entry);
-        add_site(restored, site, entry);
-    } else if (hm_name_set(&service, split, strlen(split)) && hm_name_is_service(&service)) {
-        hm_buf_printf(names, "%sthe split of %s", separator, split);
-        add_split(kept, split, entry);
-        add_split(restored, split, entry);
+    const struct hm_kept_kind *kind =
+        HM_FIND(hm_kept_kinds, HM_KEPT_KIND_COUNT, one,
+                one->is_name(hm_bytes_of_text(hm_json_text_at(entry, one->word))));
+    if (!kind) {
+        return;
     }
+    hm_buf_append_text(names, names->size ? ", " : "");
+    if (kind->normalize) {
+        hm_buf_printf(names, "the %s of ", kind->word);
+    }
+    hm_buf_append_text(names, hm_json_text_at(entry, kind->word));
+    add_rule(kept, kind, entry);
+    add_rule(restored, kind, entry);
 }
 
 void hm_undecided_rules_report(struct hm_bytes reply, struct hm_problem_list *list)
@@ -125,8 +122,9 @@ void hm_undecided_rules_report(struct hm_bytes reply, struct hm_problem_list *li
                               list_commands(&kept, &kept_commands),
                               list_commands(&restored, &restored_commands),
                               hm_json_text_at(report, "nodes"));
-        hm_problem_set_command(list, nullptr,
-                               "hivemind site export; hivemind split  # shows the restored rules");
+        hm_problem_set_command(
+            list, nullptr,
+            "hivemind site export; hivemind split; hivemind pause  # shows the restored rules");
     }
     free_choice(&kept);
     free_choice(&restored);

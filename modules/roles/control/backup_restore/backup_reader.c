@@ -5,6 +5,7 @@
 #include "core/programs/hivemind/output/column_printer.h"
 #include "core/service/service_pause.h"
 #include "core/service/traffic_split.h"
+#include "core/state/sites/kept_kinds.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -144,8 +145,14 @@ void hm_backup_reader_describe_pauses(const struct hm_backup_check *check, struc
     }
     if (names.size) {
         hm_buf_printf(out,
-                      "  - The backup pauses these services, whose clients get status 503 until "
+                      "  - The backup pauses these services, whose clients get status 503%s until "
                       "you run `hivemind resume NAME`: %s\n",
+                      hm_backup_reader_keeps_pauses(check) ? " from a new nginx" : "",
                       hm_buf_text(&names));
     }
+}
+
+bool hm_backup_reader_keeps_pauses(const struct hm_backup_check *check)
+{
+    return hm_state_feature(check->state) >= hm_kept_kind_find(HM_SCOPE_PAUSES)->level;
 }

@@ -17,3 +17,5 @@ json_t *hm_backup_reader_json(const struct hm_backup_check *check);
 void hm_backup_reader_describe_splits(const struct hm_backup_check *check, struct hm_buf *out);
 /* Likewise for the paused services. */
 void hm_backup_reader_describe_pauses(const struct hm_backup_check *check, struct hm_buf *out);
+/* Returns true if nginx keeps its own pauses after a restore of this backup. */
+bool hm_backup_reader_keeps_pauses(const struct hm_backup_check *check);

@@ -295,6 +295,23 @@ static enum hm_status clear_directory(struct restore *restore)
     return status;
 }
 
+static void note_kept_rules(const struct restore *restore, const struct hm_backup_check *check)
+{
+    const bool keeps_pauses = hm_backup_reader_keeps_pauses(check);
+    if (!keeps_pauses) {
+        hm_buf_append_text(
+            restore->notes,
+            "  - Repeat `hivemind pause` for each service that is still in maintenance.\n");
+    }
+    hm_buf_printf(
+        restore->notes,
+        "  - Run `hivemind doctor`: nginx keeps the %s that changed after "
+        "the backup until you choose a version. A new nginx uses the backup's version, so "
+        "first run `hivemind site apply` with each of your files%s.\n",
+        keeps_pauses ? "sites, splits and pauses" : "sites and splits",
+        keeps_pauses ? ", and `hivemind pause` for each service that is still in maintenance" : "");
+}
+
 static void note_hold(const struct restore *restore, const struct hm_backup_check *check)
 {
     if (hm_feature_hold_applies(check->state, restore->config.self.feature)) {
@@ -375,21 +392,19 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
         status = hm_restore(config, check, write_ops, restore);
     }
     if (status == HM_OK) {
-        hm_buf_append_text(
-            restore->notes,
-            "  After the restore:\n"
-            "  - The other nodes reconnect automatically. Run `hivemind join TOKEN` "
-            "on machines that joined after the backup.\n"
-            "  - Repeat each `hivemind revoke` and `hivemind allow` that you ran "
-            "after the backup. If a revoked machine received role dns or nginx "
-            "after the backup, run `hivemind revoke --secrets`.\n"
-            "  - Repeat each `hivemind announce` with --take-over that you ran after the backup.\n"
-            "  - Repeat `hivemind pause` for each service that is still in maintenance.\n"
-            "  - Run `hivemind doctor`: nginx keeps the sites and splits that changed after "
-            "the backup until you choose a version. A new nginx uses the backup's version, so "
-            "first run `hivemind site apply` with each of your files.\n"
-            "  - If a control node was stolen or compromised, rotate both keys: see "
-            "`hivemind help compromised-control-node`.\n");
+        hm_buf_append_text(restore->notes,
+                           "  After the restore:\n"
+                           "  - The other nodes reconnect automatically. Run `hivemind join TOKEN` "
+                           "on machines that joined after the backup.\n"
+                           "  - Repeat each `hivemind revoke` and `hivemind allow` that you ran "
+                           "after the backup. If a revoked machine received role dns or nginx "
+                           "after the backup, run `hivemind revoke --secrets`.\n"
+                           "  - Repeat each `hivemind announce` with --take-over that you ran "
+                           "after the backup.\n");
+        note_kept_rules(restore, check);
+        hm_buf_append_text(restore->notes,
+                           "  - If a control node was stolen or compromised, rotate both keys: see "
+                           "`hivemind help compromised-control-node`.\n");
         note_hold(restore, check);
         note_lost_checks(restore, check);
         note_drains(restore, check);
