@@ -9,7 +9,7 @@
 # after the backup, or whose only replica was lost with this machine's disk, and imports their rows. Backups start only
 # after this step, because earlier backups would lack these rows.
 # backup rows DIR: continues that step. Also recreates the datasets that the step deferred, once the operator has dropped them.
-# backup rows DIR DATASET: restores only DATASET, even if the cluster does not have that dataset.
+# backup rows DIR DATASET: restores only DATASET, even if the cluster does not have that dataset, or the dataset is empty.
 set -eu
 umask 077
 here=/var/backups/hivemind
@@ -125,7 +125,7 @@ save_rows() {
         if [ ! -e "$here/failed.new" ] && gzip -t "$new" 2>/dev/null; then
             keep_larger "$here/store/$dataset.gz" "$new"
             mv "$new" "$here/store/$dataset.gz"
-            rm -f "$here/deferred-$dataset" "$here/recreating-$dataset"
+            rm -f "$here/deferred-$dataset"
         else
             rm -f "$here/failed.new" "$new"
             lost="$lost $dataset"
@@ -207,22 +207,30 @@ list_other_replicas() {
     echo "$all" | awk -v own="$node" 'NF && $2 != own { printf "%s%s", n++ ? ", " : "", $2 }'
 }
 
-# defer_dataset MACHINES COMMAND: leaves $dataset to its replicas. A stopped machine cannot be told from a lost one, and
+# defer_dataset MACHINES COMMAND [LOSS]: leaves $dataset to its replicas. A stopped machine cannot be told from a lost one, and
 # has newer rows than the backup. The next copy may replace $dir, so this machine's backup takes over the rows.
 defer_dataset() {
     kept=$here/store/$dataset
     [ -e "$kept.gz" ] || { cp -p "$file" "$kept.new" && mv "$kept.new" "$kept.gz"; } ||
         fail "cannot copy the rows of dataset $dataset to $here. Check the free space of that disk, and repeat this command."
     echo "  dataset $dataset returns if its replicas on $1 still exist. If these machines are permanently lost, or the dataset was dropped after the backup, run:"
-    printf '    %s && %s\n' "$2" "$again"
+    printf '    %s && %s%s\n' "$2" "$again" "${3:+  # $3}"
 }
 
 # Succeeds if a store node has seen that $dataset was dropped after the backup, so that no replica can return.
 was_dropped() { hivemind store status "$dataset" --format json 2>/dev/null | grep -q '"dropped": *true'; }
 
-# Drops $dataset in order to create it again. The file lets a repeated restore continue after the drop.
+# The progress file exists from the first change of a dataset until its last row. Its first line is "dropped", or the hash
+# of the dump for which the dataset was created. Each further line is a number of finished lines of that dump.
+write_progress() {
+    { echo "$1" >"$progress.new" && sync "$progress.new" && mv "$progress.new" "$progress"; } ||
+        fail "cannot restore dataset $dataset: cannot write a file in $here"
+}
+
+# Drops $dataset in order to create it again.
 drop_dataset() {
-    touch "$here/recreating-$dataset" || fail "cannot restore dataset $dataset: cannot create a file in $here"
+    write_progress dropped
+    has_dropped=yes
     hivemind store drop "$dataset" --yes >/dev/null 2>&1 || true
 }
 
@@ -230,19 +238,52 @@ drop_dataset() {
 # dataset: its dump is from before a drop, or is newer than the restored state.
 create_dataset() {
     absent=
-    if [ -z "$requested" ] && [ ! -e "$here/deferred-$dataset" ] && [ ! -e "$here/recreating-$dataset" ]; then
-        why=$(list_replicas 2>&1) || return 1
-        echo "$why" | grep -q "^$dataset " || { absent=yes why= && return 1; }
+    why=$(list_replicas 2>&1) || return 1
+    if echo "$why" | grep -q "^$dataset "; then
+        why=$(hivemind store create "$dataset" 2>&1 >/dev/null) && write_progress "$hash"
+        return
     fi
+    why=
+    if [ -z "$requested" ] && [ -z "$has_dropped" ]; then
+        [ "$(date +%s)" -ge "$followed_at" ] || return 1 # the dataset may only seem to be missing
+        [ -e "$here/deferred-$dataset" ] || [ -e "$progress" ] || { absent=yes && return 1; }
+    fi
+    write_progress "$hash" # first, because a command that fails or is interrupted may have created the dataset
     why=$(hivemind store create "$dataset" 2>&1 >/dev/null)
+}
+
+# accept_dataset ROWS: decides about $dataset, which responds with these rows. Succeeds if it gets the rows of the backup.
+# An empty dataset can be in use, like a queue whose jobs are complete.
+accept_dataset() {
+    begun=$(head -n 1 "$progress" 2>/dev/null)
+    if [ "$begun" = "$hash" ]; then
+        continues=yes
+        return 0
+    fi
+    if [ -n "$requested" ] && [ "$1" = '[]' ]; then
+        write_progress "$hash"
+        return 0
+    fi
+    [ "$begun" != dropped ] || rm "$progress"
+    if [ "$1" = '[]' ]; then
+        echo "  dataset $dataset is available, and stays empty. If you need its rows of $saved_at, run:"
+        printf '    %s %s\n' "$again" "$(quote "$dataset")"
+    elif [ -n "$requested" ] || [ -e "$progress" ]; then
+        echo "  dataset $dataset keeps its current rows. To replace them with the rows of $saved_at, run:"
+        printf '    hivemind store drop %s --yes && %s %s  # deletes the current rows\n' "$(quote "$dataset")" "$again" "$(quote "$dataset")"
+    else
+        echo "  dataset $dataset keeps its current rows"
+    fi
+    [ ! -e "$progress" ] || echo "  An earlier restore of dataset $dataset is incomplete, so backups omit the dataset. To keep the dataset as it is, delete $progress."
+    return 1
 }
 
 # Creates $dataset if it needs the rows of the backup. Returns 1 if it does not.
 prepare_dataset() {
     tries=0
     until create_dataset; do
-        if [ -n "$absent" ] && [ "$(date +%s)" -ge "$followed_at" ]; then
-            echo "  dataset $dataset was not imported, because the restored cluster does not have it. If you need its rows of $(date -r "$file" '+%F %R'), and no machine has newer rows, run:"
+        if [ -n "$absent" ]; then
+            echo "  dataset $dataset was not imported, because the restored cluster does not have it. If you need its rows of $saved_at, and no machine has newer rows, run:"
             printf '    %s %s\n' "$again" "$(quote "$dataset")"
             return 1
         fi
@@ -256,7 +297,7 @@ prepare_dataset() {
         if [ -n "$(list_lost_datasets "$dataset")" ]; then
             offline=yes
         elif rows=$(hivemind store list "$dataset" --last 1 --format json 2>/dev/null); then
-            [ "$rows" = '[]' ] # an interrupted restore has created the dataset; otherwise it is still available
+            accept_dataset "$rows"
             return
         fi
         if [ -n "$offline" ] && [ $tries -lt 60 ] && was_dropped; then
@@ -272,7 +313,7 @@ prepare_dataset() {
                 drop_dataset
             elif [ -n "$others" ] && { [ -n "$offline" ] || [ "$(date +%s)" -ge "$detected_at" ]; }; then
                 touch "$here/deferred-$dataset" || fail "cannot restore dataset $dataset: cannot create a file in $here"
-                defer_dataset "$others" "hivemind store drop $dataset --yes"
+                defer_dataset "$others" "hivemind store drop $dataset --yes" "discards the rows that were written after the backup"
                 return 1
             fi
         fi
@@ -281,16 +322,46 @@ prepare_dataset() {
     done
 }
 
-# The command can be repeated after an interruption: a started dataset is recorded in a file, or has no rows yet.
+# Prints the dump. Applications may have deleted or written rows since an interruption, so a continued import gets an empty
+# line in place of each finished line, and of each row that $dataset has. The key "merge" continues the preceding row.
+print_remaining_rows() {
+    [ -n "$continues" ] || { gzip -dc "$file"; return; }
+    finished=$(sed 1d "$progress" | grep -axE '[0-9]+' | sort -n | tail -n 1)
+    gzip -dc "$file" | DATASET=$dataset LC_ALL=C awk -v finished="${finished:-0}" '
+        function key(line) { return match(line, /^[{]"put":"([^"\\]|\\.)*"/) ? substr(line, 1, RLENGTH) : "" }
+        BEGIN {
+            command = "hivemind store export \"$DATASET\" </dev/null"
+            while ((command | getline line) > 0) if (key(line) != "") has[key(line)] = 1
+            if (close(command)) exit 1
+        }
+        /^[{]"merge":/ { print (NR <= finished || skips_rest ? "" : $0); next }
+        {
+            exists = key($0) in has
+            skips_rest = exists && NR > finished + 1 # otherwise the interrupted import has begun the row
+            print (NR <= finished || exists ? "" : $0)
+        }'
+}
+
+import_rows() {
+    touch "$here/failed.new" &&
+        { print_remaining_rows && rm "$here/failed.new"; } | hivemind store import "$dataset" --progress >>"$progress" &&
+        [ ! -e "$here/failed.new" ] && gzip -t "$file"
+}
+
+# The command can be repeated after an interruption.
 restore_dataset() {
-    begun=$here/rows-of-$dataset
-    [ -e "$begun" ] || prepare_dataset || return 0
-    touch "$begun" || fail "cannot restore dataset $dataset: cannot create a file in $here"
-    rm -f "$here/deferred-$dataset" "$here/recreating-$dataset"
-    { gzip -dc "$file" | hivemind store import "$dataset" >/dev/null && gzip -t "$file"; } ||
-        fail "dataset $dataset was only partly restored. Repeat this command, or to keep the dataset as it is, delete $begun first."
-    rm "$begun"
-    echo "  restored dataset $dataset from the backup of $(date -r "$file" '+%F %R')" || true
+    progress=$here/rows-of-$dataset
+    saved_at=$(date -r "$file" '+%F %R')
+    hash=$(sha256sum <"$file") || fail "cannot restore dataset $dataset: cannot read $file"
+    hash=${hash%% *}
+    continues=
+    has_dropped=
+    prepare_dataset || return 0
+    rm -f "$here/deferred-$dataset"
+    import_rows ||
+        fail "dataset $dataset was only partly restored. Repeat this command, or to keep the dataset as it is, delete $progress first."
+    rm "$progress"
+    echo "  restored dataset $dataset from the backup of $saved_at" || true
 }
 
 restore_rows() {

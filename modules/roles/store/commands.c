@@ -597,6 +597,10 @@ static int import_changes(struct import *import, uint32_t first, uint32_t count)
 static int flush_batch(struct import *import)
 {
     int code = import->count ? import_changes(import, 0, import->count) : 0;
+    if (code == 0 && import->count && hm_cli_option(import->cli, 'p')) {
+        hm_cli_print(import->cli, "%lu", import->lines[import->count - 1]);
+        fflush(stdout);
+    }
     hm_arena_clear(&import->arena);
     import->count = 0;
     import->bytes = 0;
@@ -697,6 +701,8 @@ static const struct hm_cli_option drop_options[] = {
     {"yes", 'y', NULL, "Do not ask for confirmation"}, {0}};
 static const struct hm_cli_option set_options[] = {
     {"ttl", 't', "TIME", "Expire the row after this time, such as 30m"}, {0}};
+static const struct hm_cli_option import_options[] = {
+    {"progress", 'p', NULL, "Print the number of finished lines after each batch"}, {0}};
 static const struct hm_cli_option list_options[] = {
     {"last", 'n', "N", "List only the last N rows"},
     {"by", 'b', "FIELD", "Sort the rows by this field"},
@@ -737,7 +743,7 @@ static const struct hm_cli_command all[] = {
     {"import", "DATASET", .help = "import exported rows from standard input", .example = "blog",
      .doc = "Import exported rows from standard input. If the store refuses a line, the command "
             "names that line, imports the other lines, and exits with code 1.",
-     .run = run_import},
+     .options = import_options, .run = run_import},
     {"query-file", "FILE", .help = "query a dataset file without a running node",
      .doc =
          "Read a SELECT statement from standard input, run it on a dataset file from the data "

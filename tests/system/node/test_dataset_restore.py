@@ -1,6 +1,7 @@
 """`backup restore`, the last step of `hivemind restore`, with real nodes."""
 
 import gzip
+import json
 import shutil
 import subprocess
 
@@ -70,6 +71,96 @@ def test_a_restore_recreates_only_the_datasets_of_the_restoring_machine():
 
         other.start()
         until("the stopped replica returns with its newer row", lambda: read_state(restoring, "stopped") == "paid", 30)
+
+
+# Runs a command, and kills the restore if the arguments begin with $KILL_AFTER. Such an import gets only 300 lines.
+INTERRUPTING_PROGRAM = f"""#!/bin/sh
+case "$*" in "$KILL_AFTER"*) ;; *) exec {HIVEMIND} "$@" ;; esac
+head -n 300 | {HIVEMIND} "$@"
+kill -9 0
+"""
+
+
+@pytest.mark.needs("mounts")
+def test_an_interrupted_restore_continues_but_never_into_a_live_dataset():
+    with Cluster() as cluster:
+        dumps, progress = cluster.dir / "copy/store", cluster.dir / "var/backups/hivemind/rows-of-jobs"
+        for directory in dumps, cluster.dir / "var", cluster.dir / "bin", cluster.dir / "interrupting":
+            directory.mkdir(parents=True)
+        (cluster.dir / "bin/systemctl").symlink_to("/bin/true")
+        (cluster.dir / "interrupting/hivemind").write_text(INTERRUPTING_PROGRAM)
+        (cluster.dir / "interrupting/hivemind").chmod(0o755)
+        node = cluster.add("c1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
+        until("c1 is healthy", node.is_healthy)
+        saved = {f'{number:03} "\\é': "open" for number in range(500)}
+        first, second, *_, last = saved
+        repeat = f"{SCRIPT} restore {dumps.parent}"
+
+        def save_dump(rows):
+            lines = (json.dumps({"put": key, "row": {"state": state}}) + "\n" for key, state in rows.items())
+            assert run_as_on_machine(cluster, node, "hivemind store import source <<'END'\n" + "".join(lines) + "END").returncode == 0
+            (dumps / "jobs.gz").write_bytes(gzip.compress(run_ok(node, "store export source").encode()))
+
+        def create(dataset):
+            until(f"{dataset} is created", lambda: node.cli("store create", dataset).returncode == 0)
+            until(f"{dataset} responds", lambda: node.cli("store list", dataset).returncode == 0)
+
+        def drop():
+            run_ok(node, "store drop jobs --yes")
+            until("jobs is dropped", lambda: "jobs" not in run_ok(node, "store status"))
+
+        def read_rows():
+            return {line["put"]: line["row"]["state"] for line in map(json.loads, run_ok(node, "store export jobs").splitlines())}
+
+        def run_restore(command):
+            done = run_as_on_machine(cluster, node, command)
+            assert done.returncode == 0, done
+            return done.stdout
+
+        def interrupt(words):
+            variables = f"PATH={cluster.dir}/interrupting:$PATH KILL_AFTER='{words}'"
+            done = run_as_on_machine(cluster, node, f"{variables} setsid --wait {SCRIPT} rows {dumps.parent} jobs </dev/null")
+            assert done.returncode and progress.exists(), done
+
+        create("source")
+        save_dump(saved)
+
+        # The jobs were completed after the backup.
+        create("jobs")
+        output = run_restore(repeat)
+        assert read_rows() == {} and "dataset jobs is available, and stays empty" in output, output
+        run_restore(output.splitlines()[-1])
+        assert read_rows() == saved
+        run_ok(node, "store delete jobs", first)
+        output = run_restore(f"{SCRIPT} rows {dumps.parent} jobs")
+        assert first not in read_rows() and output.endswith("  # deletes the current rows\n"), output
+
+        drop()
+        interrupt("store create")
+        run_restore(repeat)
+        assert read_rows() == saved and not progress.exists()
+
+        # The application works on between the interruption and the repetition.
+        drop()
+        interrupt("store import")
+        assert len(read_rows()) == 300
+        run_ok(node, "store delete jobs", first)
+        for key in second, last:
+            run_ok(node, "store set jobs", key, "state=done")
+        run_restore(repeat)
+        assert read_rows() == {key: state for key, state in saved.items() if key != first} | {second: "done", last: "done"}
+
+        # The restore of another backup does not continue the interrupted restore.
+        drop()
+        interrupt("store create")
+        save_dump({"later": "open"})
+        output = run_restore(repeat)
+        assert read_rows() == {} and "An earlier restore of dataset jobs is incomplete" in output, output
+
+        # The restore was about to drop the dataset, whose replica has then returned.
+        progress.write_text("dropped\n")
+        run_restore(repeat)
+        assert read_rows() == {} and not progress.exists()
 
 
 @pytest.mark.full
