@@ -18,10 +18,11 @@ const struct hm_command hm_command_backup = {
     .name = "backup",
     .help = "run the daily backup now",
     .doc = "Run the daily backup now. Run this command as root on a control node. It saves the "
-           "control plane, the node key, the encrypted secrets of nginx, the rows of all datasets "
+           "control plane, the root key, the encrypted secrets of nginx, the rows of all datasets "
            "and the Hivemind packages to "
            "/var/backups/hivemind. If /etc/hivemind/backup.conf sets COPY_TO, the backup is also "
-           "copied to that destination.\vThe backup does not contain the cluster key. To restore "
+           "copied to that destination.\vThe backup does not contain the cluster key; anyone with "
+           "both keys controls the cluster. To restore "
            "the backup, run `hivemind restore`. To save only the control plane to a file, run "
            "`hivemind control backup FILE`.",
     .is_local = true,
