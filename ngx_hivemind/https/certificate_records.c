@@ -354,12 +354,13 @@ bool hm_https_is_ready(struct hm_https *https, uint64_t token)
 {
     bool is_ready = hm_shared_secret_want(&https->secret, https->ctx);
     if (!is_ready) {
-        hm_https_refuse(https, token, HM_BUSY, /* the CLI retries on HM_BUSY */
-                        "the nginx nodes do not have the certificate encryption key yet: try "
-                        "again. If all nodes that had the key are permanently lost, first remove "
-                        "the certificates that `hivemind https list` shows as not readable, "
-                        "run `hivemind https off` if the CA uses external account binding, and "
-                        "`hivemind https root --delete` if the CA is private");
+        hm_https_refuse(
+            https, token, HM_BUSY, /* the CLI retries on HM_BUSY */
+            "the nginx nodes do not have the certificate encryption key yet: try "
+            "again. If all nodes that had the key are permanently lost, first remove "
+            "the certificates that `hivemind https list` shows as not readable, "
+            "run `hivemind https off` if the CA uses external account binding, and "
+            "`hivemind https root --delete` if the CA is private. That command deletes the CA");
     }
     return is_ready;
 }

@@ -154,7 +154,8 @@ static const char *check_zone(const struct hm_https *https, struct hm_bytes zone
     }
     if (!hm_https_find(https, HM_HTTPS_CA, zone) && count_cas(https) >= HM_PRIVATE_CAS_MAX) {
         return "limit of 16 private CAs reached: use one CA for a common parent zone, or run "
-               "`hivemind https root --zone ZONE --delete`";
+               "`hivemind https root --zone ZONE --delete`, which deletes a CA and its "
+               "certificates";
     }
     return nullptr;
 }

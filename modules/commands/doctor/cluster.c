@@ -33,6 +33,12 @@ static bool is_member(struct hm_doctor *doctor)
     return doctor->conditions & HM_NODE_IS_MEMBER;
 }
 
+#define REJOIN_FIX                                                                        \
+    "hivemind control rejoin --yes  # discards the changes that only this node has, and " \
+    "quarantines its control data"
+#define QUARANTINE_LOSS \
+    "discards this node's identity and state, whose files move to the .old directory"
+
 /* ---- joining ---- */
 
 /* Appends the command that moves the data directory away, because it has the identity for the
@@ -77,7 +83,7 @@ static void fix_name(struct hm_doctor *doctor, bool is_copy)
         hm_doctor_fix(doctor, "echo 'name: %s' >> %s", name, doctor->file);
     }
     append_quarantine_command(doctor, name, is_copy, &quarantine);
-    hm_doctor_fix_restart_with(doctor, hm_buf_text(&quarantine));
+    hm_doctor_fix_restart_with(doctor, hm_buf_text(&quarantine), QUARANTINE_LOSS);
 }
 
 /* Reports that the node gets no response, with the result of a test connection to each peer. */
@@ -171,7 +177,8 @@ static void fix_token_file(struct hm_doctor *doctor, const char *path)
                   doctor->user, hm_buf_text(&redacted_path), doctor->location.name.text);
     hm_buf_printf(&key_removal, "rm -f %s/" HM_NODE_KEY_FILE, doctor->data_word);
     bool is_revoked = hm_doctor_status_field(doctor, "joining.revoked");
-    hm_doctor_fix_restart_with(doctor, is_revoked ? hm_buf_text(&key_removal) : NULL);
+    hm_doctor_fix_restart_with(doctor, is_revoked ? hm_buf_text(&key_removal) : NULL,
+                               "deletes the revoked node key");
 }
 
 /* Reports a node that is waiting for the operator to authorize its key or a role. Returns false
@@ -235,7 +242,7 @@ void hm_check_joined(struct hm_doctor *doctor)
         char quarantine[4 * PATH_MAX];
         snprintf(quarantine, sizeof quarantine, HM_QUARANTINE, doctor->data_word, doctor->data_word,
                  doctor->data_word);
-        hm_doctor_fix_restart_with(doctor, quarantine);
+        hm_doctor_fix_restart_with(doctor, quarantine, QUARANTINE_LOSS);
     } else if (!is_copy || !hm_doctor_fix_clone(doctor, false)) {
         fix_name(doctor, is_copy);
     }
@@ -289,7 +296,8 @@ static const char *choose_recovery_advice(const struct hm_doctor *doctor, bool h
         return ". If it is permanently lost, join another machine to replace it";
     }
     return ". The control plane has no quorum, so no changes can be committed. If a majority of "
-           "the control nodes is permanently lost, run `hivemind control recover`";
+           "the control nodes is permanently lost, run `hivemind control recover`, which discards "
+           "the changes that this node has not received";
 }
 
 /* Reports a control node that is unresponsive or is not participating. */
@@ -361,7 +369,7 @@ static void report_excluded(struct hm_doctor *doctor)
                 "it. Shut it down if it was revoked, or if its status does not show "
                 "`fenced`: other nodes may still treat it as their leader",
                 name, text);
-            hm_doctor_fix_on(doctor, hm_name_of(name), "hivemind control rejoin --yes");
+            hm_doctor_fix_on(doctor, hm_name_of(name), REJOIN_FIX);
         }
     }
 }
@@ -401,7 +409,7 @@ void hm_check_fenced(struct hm_doctor *doctor)
                                (doctor->conditions & HM_NODE_HAS_EPOCH_CONFLICT)
                                    ? "hivemind control status --local  # run on each control node "
                                      "to decide which log to keep"
-                                   : "hivemind control rejoin --yes");
+                                   : REJOIN_FIX);
     }
 }
 
@@ -416,7 +424,8 @@ void hm_check_split_brain(struct hm_doctor *doctor)
             doctor,
             "# otherwise choose the cluster to discard, and run this on each of its nodes:");
         hm_doctor_fix(doctor, "# systemctl stop hivemind; cd /var/lib/hivemind; "
-                              "mv $(hostname -s) old; systemctl start hivemind");
+                              "mv $(hostname -s) old; systemctl start hivemind  # discards the "
+                              "node's identity and state");
     }
 }
 

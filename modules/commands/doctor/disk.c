@@ -86,9 +86,10 @@ static void fix_space(struct hm_doctor *doctor, const char *path, const char *mo
         const char *directory;
         const char *command;
     } spare[] = {
-        {"/var/cache/apt/archives", "apt-get clean"},
-        {"/var/cache/dnf", "dnf clean all"},
-        {"/var/log/journal", "journalctl --rotate --vacuum-size=64M"},
+        {"/var/cache/apt/archives", "apt-get clean  # deletes the downloaded package files"},
+        {"/var/cache/dnf", "dnf clean all  # deletes the downloaded package files"},
+        {"/var/log/journal", "journalctl --rotate --vacuum-size=64M  # deletes the system logs, "
+                             "except the newest 64 MiB"},
     };
     struct stat about;
     bool proposed = false;

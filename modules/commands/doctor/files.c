@@ -122,7 +122,7 @@ static void add_new_keys_fix(struct hm_doctor *doctor, const char *file)
         hm_doctor_fix(doctor, INSTALL_KEY " -o %s $keys/root.key %s/" HM_NODE_ROOT_KEY_FILE,
                       doctor->user, doctor->data_word);
     }
-    hm_doctor_fix(doctor, "rm -r $keys");
+    hm_doctor_fix(doctor, "rm -r $keys  # deletes the temporary copies of the new keys");
 }
 
 /* Reports a missing or invalid key. The fix copies the key from another member. It generates new
@@ -133,7 +133,8 @@ static void report_missing_key(struct hm_doctor *doctor, const char *file, const
     if (find_member(doctor, from, sizeof from)) {
         hm_doctor_problem(doctor, "%s", what);
         hm_doctor_fix(doctor,
-                      "scp root@%s:/etc/hivemind/cluster.key %s && chown %s %s && chmod 0600 %s",
+                      "scp root@%s:/etc/hivemind/cluster.key %s && chown %s %s && chmod 0600 %s  # "
+                      "overwrites the key file of this machine",
                       from, file, doctor->user, file, file);
         return;
     }

@@ -166,7 +166,9 @@ void hm_check_join_names(struct hm_doctor *doctor)
                 "%s, which is listed under `join` in %s, resolves to a loopback address "
                 "because of a 127.* line in /etc/hosts",
                 host, doctor->file);
-            hm_doctor_fix(doctor, "sed -i 's/^\\(127\\..*\\)[[:blank:]]%s\\b/\\1/' /etc/hosts",
+            hm_doctor_fix(doctor,
+                          "sed -i 's/^\\(127\\..*\\)[[:blank:]]%s\\b/\\1/' /etc/hosts  # deletes "
+                          "the name from the loopback entries",
                           host);
         }
     }

@@ -234,7 +234,8 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
                           "the cluster key in %s (fingerprint %08x) differs from the key of %s",
                           path, hm_key_id(&doctor->key), hm_buf_text(&who));
         hm_doctor_fix(doctor,
-                      "scp root@%s:/etc/hivemind/cluster.key %s && chown %s %s && chmod 0600 %s",
+                      "scp root@%s:/etc/hivemind/cluster.key %s && chown %s %s && chmod 0600 %s  # "
+                      "overwrites the cluster key of this machine",
                       from, path, doctor->user, path, path);
         hm_doctor_fix_restart(doctor);
         if (hm_control_find_nginx(NULL)) {

@@ -80,7 +80,8 @@ void hm_check_running(struct hm_doctor *doctor)
         hm_doctor_fix(doctor,
                       hm_package_is_installed("hivemind")
                           ? "# to remove Hivemind and its nginx module permanently: apt purge "
-                            "hivemind libnginx-mod-http-hivemind"
+                            "hivemind libnginx-mod-http-hivemind  # deletes the configuration, the "
+                            "keys and the data"
                           : "# to remove Hivemind permanently, see `hivemind help uninstall`");
         hm_doctor_fix(doctor, "# to start the node again:");
         hm_doctor_fix(doctor, "systemctl enable --now %s", doctor->unit);

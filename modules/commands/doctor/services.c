@@ -347,7 +347,10 @@ static void check_local_instances(struct hm_doctor *doctor, const char *host, js
                 hm_doctor_fix(doctor, "${EDITOR:-vi} +%u %s", item->origin.line, item->origin.file);
                 hm_doctor_fix_reload(doctor);
             } else {
-                hm_doctor_fix(doctor, "hivemind withdraw %s %u", service, instance->addr.port);
+                hm_doctor_fix(doctor,
+                              "hivemind withdraw %s %u  # deletes the registration, with its tags "
+                              "and health check",
+                              service, instance->addr.port);
             }
             if (!is_nginx && was_never_open(instance) && hm_addr_equal(&closed, &instance->addr)) {
                 hm_doctor_fix(

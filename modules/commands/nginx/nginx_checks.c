@@ -423,9 +423,9 @@ static void suggest_certificate_fix(struct hm_doctor *doctor, const json_t *site
         hm_doctor_fix_composed(doctor, "%s uacme  # on each machine with nginx",
                                hm_package_find_install_command());
     } else if (json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_UNREADABLE))) {
-        hm_doctor_fix(doctor,
-                      "hivemind https remove SITE  # if no former nginx node returns, remove the "
-                      "certificates that you added; ACME certificates are then reissued");
+        hm_doctor_fix(doctor, "hivemind https remove SITE  # deletes that certificate and its key. "
+                              "If no former nginx node returns, remove the "
+                              "certificates that you added; ACME certificates are then reissued");
     } else if (json_integer_value(json_object_get(site, "ends"))) {
         hm_doctor_fix(doctor,
                       "hivemind https add FILE.pem  # see `hivemind help own-certificates`");

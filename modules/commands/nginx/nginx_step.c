@@ -144,13 +144,14 @@ static bool is_port_free(const struct hm_setup_plan *plan)
         if (owners[i].tcp && !local && strncmp(owners[i].program, "nginx", 5) != 0) {
             HM_LOCAL(hm_buf, who);
             hm_port_owner_describe(&owners[i], &who);
+            const bool removes_default = plan->http_port == 80 && has_default_site();
             hm_print_error("the HTTP port for nginx is in use by %s. Stop that process, or choose "
                            "another port:\n"
-                           "  %s%s --http-port 8080",
-                           hm_buf_text(&who),
-                           plan->http_port == 80 && has_default_site() ? "rm " DEFAULT_SITE "; "
-                                                                       : "",
-                           plan->request->resume_command);
+                           "  %s%s --http-port 8080%s",
+                           hm_buf_text(&who), removes_default ? "rm " DEFAULT_SITE "; " : "",
+                           plan->request->resume_command,
+                           removes_default ? "  # deletes the entry that enables the default site"
+                                           : "");
             return false;
         }
     }
@@ -209,7 +210,7 @@ static void print_failure(const struct hm_buf *error, const struct timespec *sta
         bool port_80 = memmem(why.data, why.size, ":80 failed", 10) && has_default_site();
         hm_print_error("nginx failed to start: %.*s%s", HM_TEXT(why),
                        port_80 ? ". The default nginx site listens on port 80; disable it with:\n"
-                                 "  rm " DEFAULT_SITE
+                                 "  rm " DEFAULT_SITE "  # deletes the entry that enables the site"
                                : "");
     } else {
         hm_print_error("%.*s\n"

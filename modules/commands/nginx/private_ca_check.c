@@ -12,7 +12,10 @@ constexpr json_int_t EXPIRY_MARGIN_S = 180 * (json_int_t)86'400;
 
 static void suggest_replacement(struct hm_doctor *doctor, const char *zone)
 {
-    hm_doctor_fix(doctor, "hivemind https root --zone %s --delete", zone);
+    hm_doctor_fix(
+        doctor,
+        "hivemind https root --zone %s --delete  # deletes the private CA and all its certificates",
+        zone);
     hm_doctor_fix(
         doctor, "hivemind https on --zone %s --private-ca  # then exchange the root on each device",
         zone);

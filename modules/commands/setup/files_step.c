@@ -153,7 +153,8 @@ static enum hm_status refuse_new_key(const struct hm_setup_plan *plan, struct hm
         "  scp root@%.*s:" HM_SETUP_KEY " " HM_SETUP_KEY "\n"
         "%sOnly if there is no other member, generate new keys:\n"
         "  hivemind keygen --cluster /root/new-keys && cp /root/new-keys/cluster.key " HM_SETUP_KEY
-        " && install -o " HM_SETUP_USER " -m 600 /root/new-keys/root.key %s/",
+        " && install -o " HM_SETUP_USER
+        " -m 600 /root/new-keys/root.key %s/  # overwrites the root key of this node",
         plan->name.text, (int)strcspn(from, ":"), from,
         plan->configured
             ? ""

@@ -514,7 +514,8 @@ static int check_roles(const struct hm_setup *setup, bool moves)
             &text,
             "nginx on this machine is a member, but the new roles do not include nginx. List all "
             "roles with --role, or first remove nginx from the cluster:\n"
-            "  rm -f %s %s %s; nginx -s reload",
+            "  rm -f %s %s %s; nginx -s reload  # deletes the nginx configuration of Hivemind, "
+            "including your edits",
             files.node, files.sites, files.blocks);
         why = hm_buf_text(&text);
     }

@@ -58,7 +58,10 @@ static void warn_nginx_member(void)
         struct hm_nginx_files files = hm_nginx_locate_files();
         HM_LOCAL(hm_buf, removal);
         if (access(files.node, F_OK) == 0) {
-            hm_buf_printf(&removal, "rm -f %s %s %s", files.node, files.sites, files.blocks);
+            hm_buf_printf(&removal,
+                          "rm -f %s %s %s  # deletes the nginx configuration of Hivemind, "
+                          "including your edits",
+                          files.node, files.sites, files.blocks);
         } else {
             hm_buf_append_text(
                 &removal, "# first remove the `hivemind { }` block from the nginx configuration");

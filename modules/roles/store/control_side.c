@@ -64,7 +64,8 @@ static void check_dataset(struct hm_problem_list *list, const json_t *dataset)
             list,
             "%s, run on a control node "
             "with backups: `hivemind store drop %s --yes && hivemind store create %s && "
-            "gzip -dc /var/backups/hivemind/store/%s.gz | hivemind store import %s`",
+            "gzip -dc /var/backups/hivemind/store/%s.gz | hivemind store import %s`. This discards "
+            "the rows that were written after the backup",
             json_is_true(json_object_get(dataset, "dropped"))
                 ? "it was dropped after the backup that was restored. To get its rows back"
                 : "all machines that had it are gone, or no longer have it, as after the restore "

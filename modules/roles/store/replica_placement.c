@@ -488,7 +488,8 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
             if (!has_store_member(ctx, dataset)) {
                 hm_buf_printf(why,
                               ", but all its replicas are offline. Start node %s, or, if the "
-                              "replicas are permanently lost, run `hivemind store drop %s` first",
+                              "replicas are permanently lost, run `hivemind store drop %s` first, "
+                              "which discards their rows",
                               dataset->replicas->name.text, name);
             }
             return HM_EXISTS;

@@ -340,7 +340,8 @@ static void report_fault(struct hm_module_ctx *ctx, const struct hm_store_datase
             ctx, key,
             "the dataset file is corrupt, and there is no other replica; gzip -dc "
             "/var/backups/hivemind/store/%s.gz >/root/rows && mv %s.damaged* /root && "
-            "hivemind store import %s </root/rows  # backups are on the control nodes",
+            "hivemind store import %s </root/rows  # overwrites /root/rows, and discards the rows "
+            "that were written after the backup. Backups are on the control nodes",
             name, dataset->files->path, name);
     } else if (dataset->backup_error) {
         hm_module_status_field(
@@ -397,7 +398,8 @@ static void report_fault(struct hm_module_ctx *ctx, const struct hm_store_datase
     "$(basename \"$f\")\\\":\" || "                                                           \
     "! echo \"not a leftover file: $f\") && "                                                 \
     "hivemind store export $d >/root/before-$(date +%%s) && "                                 \
-    "hivemind store import $d </root/rows && rm \"$f\""
+    "hivemind store import $d </root/rows && rm \"$f\""                                       \
+    "  # overwrites /root/rows and the rows with the same keys, and deletes the leftover file"
 
 static void report_leftover_file(struct hm_module_ctx *ctx, const char *path)
 {

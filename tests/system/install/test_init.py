@@ -513,7 +513,7 @@ def test_init_prints_a_working_fix_when_port_80_is_taken():
         assert "is masked" in output, output
         one.run(f"systemctl stop hivemind; systemctl unmask nginx; {other}")
         output = one.run("hivemind init", check=False).stderr
-        assert "other (" in output and "rm /etc/nginx/sites-enabled/default; hivemind init --http-port 8080\n" in output, output
+        assert "other (" in output and "rm /etc/nginx/sites-enabled/default; hivemind init --http-port 8080  # deletes" in output, output
         output = one.run("hivemind init --http-port 8080", check=False).stderr
         assert "nginx failed to start: bind() to 0.0.0.0:80 failed" in output, output
         one.run(re.search(r"disable it with:\n(.*)", output)[1])

@@ -200,7 +200,10 @@ enum hm_status hm_node_paths_check_name(const char *file, const struct hm_settin
         } else {
             hm_buf_printf(error, "To keep the current node, set `name: %s`", entry->d_name);
         }
-        hm_buf_printf(error, "; or, to start as a new node, run: " HM_QUARANTINE, old, old, old);
+        hm_buf_printf(error,
+                      "; or, to start as a new node, run: " HM_QUARANTINE
+                      "  # discards the current node, whose files move to the .old directory",
+                      old, old, old);
     }
     return entry ? HM_BAD_CONFIG : HM_OK;
 }

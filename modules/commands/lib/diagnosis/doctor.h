@@ -31,7 +31,8 @@ void hm_doctor_add(struct hm_doctor *doctor, struct hm_findings *findings, const
 /* Adds a note about something that may be intentional. Notes do not affect the exit code. */
 #define hm_doctor_note(doctor, ...) hm_doctor_add(doctor, &(doctor)->notes, __VA_ARGS__)
 /* Adds a command to the fix of the last finding. Each %s is quoted as one shell word, because
- * names and texts come from other machines. See hm_text_put_command. */
+ * names and texts come from other machines. See hm_text_put_command. A command that destroys
+ * something says so in a comment on the same line, because operators paste single lines. */
 void hm_doctor_fix(struct hm_doctor *doctor, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Like hm_doctor_fix, for a command that must run on the machine of `node`. */
@@ -159,8 +160,9 @@ struct hm_addr hm_doctor_find_address(const struct hm_doctor *doctor, uint8_t fa
 /* Add commands to the fix that start, restart or reload the node. */
 void hm_doctor_fix_start(struct hm_doctor *doctor);
 void hm_doctor_fix_restart(struct hm_doctor *doctor);
-/* Adds a restart to the fix, with the command `between` (may be NULL) while the node is stopped. */
-void hm_doctor_fix_restart_with(struct hm_doctor *doctor, const char *between);
+/* Adds a restart to the fix, with the command `between` (may be NULL) while the node is stopped.
+ * `loss` says what that command destroys. */
+void hm_doctor_fix_restart_with(struct hm_doctor *doctor, const char *between, const char *loss);
 void hm_doctor_fix_reload(struct hm_doctor *doctor);
 /* Adds the fix for a machine without a configuration, which may run only nginx. */
 void hm_doctor_fix_no_node(struct hm_doctor *doctor);

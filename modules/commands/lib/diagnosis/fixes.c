@@ -7,9 +7,9 @@
 #include <string.h>
 
 /* Without systemd: runs the node in the foreground, for the service manager that the user has. */
-static void put_run(struct hm_doctor *doctor, const char *before)
+static void put_run(struct hm_doctor *doctor, const char *before, const char *comment)
 {
-    hm_doctor_fix_composed(doctor, "%shivemind run -c %s", before, doctor->file_word);
+    hm_doctor_fix_composed(doctor, "%shivemind run -c %s%s", before, doctor->file_word, comment);
 }
 
 void hm_doctor_fix_start(struct hm_doctor *doctor)
@@ -17,16 +17,20 @@ void hm_doctor_fix_start(struct hm_doctor *doctor)
     if (*doctor->unit) {
         hm_doctor_fix(doctor, "systemctl start %s", doctor->unit);
     } else {
-        put_run(doctor, "");
+        put_run(doctor, "", "");
     }
 }
 
-void hm_doctor_fix_restart_with(struct hm_doctor *doctor, const char *between)
+void hm_doctor_fix_restart_with(struct hm_doctor *doctor, const char *between, const char *loss)
 {
     HM_LOCAL(hm_buf, before);
+    HM_LOCAL(hm_buf, comment);
+    if (between) {
+        hm_buf_printf(&comment, "  # %s", loss);
+    }
     if (*doctor->unit && between) {
-        hm_doctor_fix_composed(doctor, "systemctl stop %s; %s && systemctl start %s", doctor->unit,
-                               between, doctor->unit);
+        hm_doctor_fix_composed(doctor, "systemctl stop %s; %s && systemctl start %s%s",
+                               doctor->unit, between, doctor->unit, hm_buf_text(&comment));
     } else if (*doctor->unit) {
         hm_doctor_fix(doctor, "systemctl restart %s", doctor->unit);
     } else {
@@ -35,13 +39,13 @@ void hm_doctor_fix_restart_with(struct hm_doctor *doctor, const char *between)
                           doctor->pid, doctor->pid, doctor->pid);
         }
         hm_buf_printf(&before, "%s%s", between ? between : "", between ? "; " : "");
-        put_run(doctor, hm_buf_text(&before));
+        put_run(doctor, hm_buf_text(&before), hm_buf_text(&comment));
     }
 }
 
 void hm_doctor_fix_restart(struct hm_doctor *doctor)
 {
-    hm_doctor_fix_restart_with(doctor, NULL);
+    hm_doctor_fix_restart_with(doctor, NULL, NULL);
 }
 
 void hm_doctor_fix_reload(struct hm_doctor *doctor)
@@ -102,8 +106,10 @@ bool hm_doctor_fix_clone(struct hm_doctor *doctor, bool may_be_original)
                       "clone (which may be the other machine). The clone starts without services:",
                       name);
         hm_doctor_fix(doctor,
-                      may_be_original ? "# hivemind join --move --name %.50s-2 -"
-                                      : "hivemind join --move --name %.50s-2 -",
+                      may_be_original ? "# hivemind join --move --name %.50s-2 -  # discards the "
+                                        "identity and the services of this machine"
+                                      : "hivemind join --move --name %.50s-2 -  # discards the "
+                                        "identity and the services of this machine",
                       name);
     }
     return has_two_nodes;

@@ -4,9 +4,12 @@
 void hm_doctor_fix_port_owner(struct hm_doctor *doctor, const struct hm_port_owner *owner)
 {
     if (*owner->unit) {
-        hm_doctor_fix(doctor, "systemctl disable --now %s", owner->unit);
+        hm_doctor_fix(
+            doctor,
+            "systemctl disable --now %s  # stops that program, and disables its start at boot",
+            owner->unit);
     } else {
-        hm_doctor_fix(doctor, "kill %d", owner->pid);
+        hm_doctor_fix(doctor, "kill %d  # stops that program", owner->pid);
     }
 }
 

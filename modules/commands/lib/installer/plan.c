@@ -596,7 +596,9 @@ static enum hm_status check_backup(struct hm_setup_plan *plan, struct hm_buf *er
         error,
         "cannot restore: this machine is node %s of a different cluster than the one in the "
         "backup. To abandon the current cluster, run the following, then repeat the restore:\n"
-        "  systemctl stop hivemind; " HM_QUARANTINE "; " HM_QUARANTINE,
+        "  systemctl stop hivemind; " HM_QUARANTINE "; " HM_QUARANTINE
+        "  # discards the configuration, the keys and the data, whose files move to the .old "
+        "directories",
         plan->name.text, HM_SETUP_DIRECTORY, HM_SETUP_DIRECTORY, HM_SETUP_DIRECTORY, data, data,
         data);
     return HM_EXISTS;

@@ -16,7 +16,9 @@ static void add_fix(struct hm_doctor *doctor, const struct hm_name *service, uin
                     enum hm_block_kind kind)
 {
     const struct hm_block_template *template = hm_block_get_template(kind);
-    hm_doctor_fix(doctor, "hivemind withdraw %s %u  # or repeat `hivemind announce` with %s %s",
+    hm_doctor_fix(doctor,
+                  "hivemind withdraw %s %u  # deletes the registration and any nginx file of it; "
+                  "or repeat `hivemind announce` with %s %s",
                   service->text, port, template->option, template->value);
 }
 
