@@ -196,12 +196,16 @@ static ngx_int_t init_module(ngx_cycle_t *cycle)
     return NGX_OK;
 }
 
-/* Makes the worker non-dumpable. It holds certificate keys, and nginx would let other processes
- * of the same user, such as PHP, read its memory. */
 static ngx_int_t init_process(ngx_cycle_t *cycle)
 {
-    if (ngx_hivemind_conf_of(cycle)->configured) {
-        hm_process_hide_memory();
+    if (!ngx_hivemind_conf_of(cycle)->configured) {
+        return NGX_OK;
+    }
+    /* A worker holds certificate keys, and nginx would let other processes of the same user, such
+     * as PHP, read its memory. */
+    hm_process_hide_memory();
+    if (ngx_process == NGX_PROCESS_WORKER) {
+        ngx_hivemind_wait_for_first_sync();
     }
     return NGX_OK;
 }

@@ -310,11 +310,35 @@ static void on_publish_due(void *user)
     }
 }
 
+static void begin_publishing(struct hm_feeder *feeder)
+{
+    if (!feeder->ready) {
+        feeder->ready = true;
+        feeder->builder.all = true;
+        feeder->has_new_names = true;
+        hm_timer_set(feeder->publish_timer, 0);
+    }
+}
+
+/* Returns true if the catalog comes from a control node with a quorum. Any other catalog may lack
+ * the newer states that the hosts send before the node reports its readiness. */
+static bool has_confirmed_catalog(const struct hm_feeder *feeder)
+{
+    const struct hm_node *node =
+        feeder->address_monitor ? hm_address_monitor_node(feeder->address_monitor) : nullptr;
+    return node && hm_node_is_ready(node) && hm_initial_sync_has_reached_quorum(node) &&
+           hm_initial_sync_is_proved(node);
+}
+
 /* The node asks whether a change is served: updates the table now instead of waiting for the timer.
  * During a pause, the next batch is left to a tick, after which the node asks again immediately.
  * After the timer, the node would first read further changes, and might never be up to date. */
 static bool on_serves(struct hm_module_ctx *ctx)
 {
+    /* The node delays on_ready for up to a second, until this hook returns true. */
+    if (!only->ready && has_confirmed_catalog(only)) {
+        begin_publishing(only);
+    }
     publish_routes(only);
     if (only->ready && (only->builder.outdated.count || only->builder.all)) {
         only->is_awaited = true;
@@ -626,11 +650,8 @@ static void on_waits(void *context, const char *why)
 static void on_ready(void *context)
 {
     struct hm_feeder *feeder = context;
-    feeder->ready = true;
-    feeder->builder.all = true;
-    feeder->has_new_names = true;
     hm_timer_set(feeder->not_ready_timer, HM_NEVER);
-    hm_timer_set(feeder->publish_timer, 0);
+    begin_publishing(feeder);
 }
 
 /* Writes a line to nginx's log, without control characters that could forge another line. */

@@ -17,6 +17,10 @@ extern struct hm_route_keys ngx_hivemind_withheld_services;
  * (after a restart or binary upgrade). A reload keeps the tables, so changing "state" loses no
  * routes. */
 void ngx_hivemind_make_tables(ngx_cycle_t *cycle, const struct ngx_hivemind_conf *conf);
+/* In a new worker: blocks until the table is current, because the saved table lacks the rules that
+ * changed while nginx was stopped. Clients wait in the listen queue. Returns immediately once nginx
+ * has run for a second, and after a binary upgrade. */
+void ngx_hivemind_wait_for_first_sync();
 /* Calls hm_table_file_read as the owner of the state directory, because root in a container may
  * lack the capability to bypass file permissions. */
 HM_MUST_USE enum hm_status ngx_hivemind_read_table(const struct ngx_hivemind_conf *conf,
