@@ -284,6 +284,30 @@ static void log_line(void *context, enum hm_log_level level, const char *line)
     ngx_log_error(levels[level], ngx_cycle->log, 0, "hivemind: %s", line);
 }
 
+static bool is_own_log(const ngx_cycle_t *cycle, const ngx_open_file_t *file)
+{
+    for (const ngx_log_t *log = cycle->log; log; log = log->next) {
+        if (log->file == file) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The node gets only the top-level error logs again after a rotation. Any other inherited log would
+ * keep its disk space after its deletion. */
+static void close_other_logs(const ngx_cycle_t *cycle)
+{
+    for (const ngx_list_part_t *part = &cycle->open_files.part; part; part = part->next) {
+        HM_EACH((ngx_open_file_t *)part->elts, part->nelts, file) {
+            if (file->fd > STDERR_FILENO && !is_own_log(cycle, file)) {
+                close(file->fd);
+                file->fd = NGX_INVALID_FILE;
+            }
+        }
+    }
+}
+
 /* Logs a startup failure. The process exits after RETRY_MS, and nginx respawns it. */
 static void no_node_runs(const struct hm_buf *why)
 {
@@ -523,6 +547,7 @@ void ngx_hivemind_run(struct ngx_hivemind_conf *conf)
     ngx_process = NGX_PROCESS_HELPER;
     ngx_setproctitle("hivemind node");
     ngx_hivemind_keep_sockets(conf, true);
+    close_other_logs(conf->cycle);
     (void)close_range(STDERR_FILENO + 1, ~0u,
                       CLOSE_RANGE_CLOEXEC); /* do not leak descriptors to child processes */
     for (ngx_int_t i = 0; i < ngx_last_process; i++) {

@@ -36,6 +36,14 @@ def alive(pid):
         return False
 
 
+def files_of(pid):
+    links = []
+    for entry in pathlib.Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(OSError):
+            links.append(os.readlink(entry))
+    return links
+
+
 class Backend(http.server.BaseHTTPRequestHandler):
     """HTTP server whose answer is its port. For the path /bad/HOW/PORT the server on PORT fails as HOW
     says: busy, missing, slow, silent, stale or drop. For /named the answer is the name in the TLS handshake, for

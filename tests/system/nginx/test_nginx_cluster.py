@@ -20,7 +20,7 @@ import sys
 import pytest
 
 from cluster import HIVEMIND
-from nginx import CONFIG, Load, alive, expect, free_ports, node_pid, reload, until
+from nginx import CONFIG, Load, alive, expect, files_of, free_ports, node_pid, reload, until
 from nginx_cluster import NODE_USER, isolated_nginx
 from nginx_https import check_certificates
 from nginx_program import nginx_version
@@ -165,14 +165,6 @@ def test_a_bare_port_advertises_the_address_that_peers_see(nginx, cluster, ports
         until("the next node", lambda old=old: node_pid(nginx) not in (None, old))
         follows(nginx, cluster, ports[1])
         follows(nginx, cluster, ports[0])
-
-
-def files_of(pid):
-    links = []
-    for entry in pathlib.Path(f"/proc/{pid}/fd").iterdir():
-        with contextlib.suppress(OSError):
-            links.append(os.readlink(entry))
-    return links
 
 
 def sockets_of(pid):
