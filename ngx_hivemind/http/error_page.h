@@ -1,5 +1,5 @@
 /* The page for an error that has a reason (reasons.h). It replaces nginx's built-in page, and shows
- * the status, the request's ID, and the message of ngx_http_hivemind_refuse_with_message. It never
+ * the status, the request's ID, and the message of ngx_http_hivemind_refuse_as_paused. It never
  * shows the reason, which would reveal internal sites. */
 #pragma once
 

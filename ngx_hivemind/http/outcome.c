@@ -317,25 +317,40 @@ void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,
         since - outcome->started_at + ngx_min(state->header_time, ngx_current_msec - since);
 }
 
-ngx_int_t ngx_http_hivemind_refuse_with_message(ngx_http_request_t *r,
-                                                enum ngx_hivemind_reason reason,
-                                                struct hm_bytes message)
+/* Returns nullptr if memory is exhausted. */
+static struct ngx_http_hivemind_outcome *record_refusal(ngx_http_request_t *r,
+                                                        enum ngx_hivemind_reason reason)
 {
-    struct ngx_http_hivemind_outcome *outcome =
-        ngx_pcalloc(r->pool, sizeof *outcome + message.size);
-    if (outcome && ngx_http_hivemind_begin_outcome(r, outcome, NULL)) {
-        outcome->reason = reason;
-        if (message.size) {
-            outcome->message =
-                (ngx_str_t){message.size, memcpy(outcome + 1, message.data, message.size)};
-        }
+    struct ngx_http_hivemind_outcome *outcome = ngx_pcalloc(r->pool, sizeof *outcome);
+    if (outcome == nullptr || !ngx_http_hivemind_begin_outcome(r, outcome, nullptr)) {
+        return nullptr;
     }
-    return ngx_http_hivemind_get_reason_status(reason);
+    outcome->reason = reason;
+    return outcome;
 }
 
 ngx_int_t ngx_http_hivemind_refuse(ngx_http_request_t *r, enum ngx_hivemind_reason reason)
 {
-    return ngx_http_hivemind_refuse_with_message(r, reason, (struct hm_bytes){});
+    (void)record_refusal(r, reason);
+    return ngx_http_hivemind_get_reason_status(reason);
+}
+
+/* Returns an empty text if memory is exhausted. */
+static ngx_str_t copy_text(ngx_pool_t *pool, struct hm_bytes text)
+{
+    u_char *copy = text.size ? ngx_pnalloc(pool, text.size) : nullptr;
+    return copy ? (ngx_str_t){text.size, memcpy(copy, text.data, text.size)} : (ngx_str_t){};
+}
+
+ngx_int_t ngx_http_hivemind_refuse_as_paused(ngx_http_request_t *r, const struct hm_name *service,
+                                             struct hm_bytes message)
+{
+    struct ngx_http_hivemind_outcome *outcome = record_refusal(r, NGX_HIVEMIND_PAUSED);
+    if (outcome) {
+        outcome->paused_service = copy_text(r->pool, hm_name_bytes(service));
+        outcome->message = copy_text(r->pool, message);
+    }
+    return ngx_http_hivemind_get_reason_status(NGX_HIVEMIND_PAUSED);
 }
 
 void ngx_http_hivemind_count_configuration_error(const struct hm_name *service)
@@ -395,14 +410,23 @@ ngx_http_hivemind_find_first_outcome(const ngx_http_request_t *r)
     return first;
 }
 
-/* An access log shows an empty value as "-". */
-static ngx_int_t set_value(ngx_http_variable_value_t *v, const char *text)
+ngx_str_t ngx_http_hivemind_get_outcome_service(const struct ngx_http_hivemind_outcome *outcome)
 {
-    *v = (ngx_http_variable_value_t){.len = strlen(text),
+    if (outcome->peer == nullptr) {
+        return outcome->paused_service;
+    }
+    const struct hm_name *service = &outcome->peer->target.service;
+    return (ngx_str_t){service->size, (u_char *)service->text};
+}
+
+/* An access log shows an empty value as "-". */
+static ngx_int_t set_value(ngx_http_variable_value_t *v, ngx_str_t text)
+{
+    *v = (ngx_http_variable_value_t){.len = text.len,
                                      .valid = 1,
                                      .no_cacheable = 1,
-                                     .not_found = *text == '\0',
-                                     .data = (u_char *)text};
+                                     .not_found = text.len == 0,
+                                     .data = text.data};
     return NGX_OK;
 }
 
@@ -410,12 +434,13 @@ ngx_int_t ngx_http_hivemind_get_reason(ngx_http_request_t *r, ngx_http_variable_
                                        uintptr_t data)
 {
     const struct ngx_http_hivemind_outcome *outcome = ngx_http_hivemind_find_first_outcome(r);
-    return set_value(v, outcome ? ngx_http_hivemind_get_reason_code(outcome->reason) : "");
+    const char *code = outcome ? ngx_http_hivemind_get_reason_code(outcome->reason) : "";
+    return set_value(v, (ngx_str_t){strlen(code), (u_char *)code});
 }
 
 ngx_int_t ngx_http_hivemind_get_service(ngx_http_request_t *r, ngx_http_variable_value_t *v,
                                         uintptr_t data)
 {
     const struct ngx_http_hivemind_outcome *outcome = ngx_http_hivemind_find_first_outcome(r);
-    return set_value(v, outcome && outcome->peer ? outcome->peer->target.service.text : "");
+    return set_value(v, outcome ? ngx_http_hivemind_get_outcome_service(outcome) : (ngx_str_t){});
 }

@@ -27,10 +27,11 @@ struct ngx_http_hivemind_outcome {
     bool (*has_verdict)(const ngx_http_upstream_t *upstream);
     /* The handler of the proxying module, which this module wraps. */
     void (*finalize_request)(ngx_http_request_t *r, ngx_int_t result);
-    unsigned uri_changes; /* of `r` at the start; `error_page` lowers the request's counter */
-    ngx_str_t message;    /* unescaped text for the error page; may be empty */
-    ngx_buf_t *page;      /* the error page, until it is sent (error_page.c) */
-    ngx_str_t instance;   /* the address of the last attempt; empty if there was none */
+    unsigned uri_changes;     /* of `r` at the start; `error_page` lowers the request's counter */
+    ngx_str_t message;        /* unescaped text for the error page; may be empty */
+    ngx_str_t paused_service; /* the service whose pause has refused the request, or empty */
+    ngx_buf_t *page;          /* the error page, until it is sent (error_page.c) */
+    ngx_str_t instance;       /* the address of the last attempt; empty if there was none */
     unsigned attempt_count;
     ngx_msec_t started_at;
     ngx_msec_t
@@ -67,11 +68,12 @@ void ngx_http_hivemind_note_response(const struct ngx_hivemind_peer *peer,
 bool ngx_http_hivemind_seems_hung(const struct ngx_hivemind_peer *peer);
 /* Records why a request is refused before it reaches an upstream, and returns the HTTP status. */
 ngx_int_t ngx_http_hivemind_refuse(ngx_http_request_t *r, enum ngx_hivemind_reason reason);
-/* Likewise, and shows `message` on the error page. The function copies the message, which is plain
- * text in UTF-8, and may be empty. */
-ngx_int_t ngx_http_hivemind_refuse_with_message(ngx_http_request_t *r,
-                                                enum ngx_hivemind_reason reason,
-                                                struct hm_bytes message);
+/* Likewise for the pause of a service, and shows `message` on the error page. The function copies
+ * its arguments. The message is plain text in UTF-8, and may be empty. */
+ngx_int_t ngx_http_hivemind_refuse_as_paused(ngx_http_request_t *r, const struct hm_name *service,
+                                             struct hm_bytes message);
+/* Returns the service that an upstream has selected, or else the paused service; may be empty. */
+ngx_str_t ngx_http_hivemind_get_outcome_service(const struct ngx_http_hivemind_outcome *outcome);
 /* Counts an error of a service for a request that nginx's own configuration has kept from every
  * upstream. The name must come from the routing table. */
 void ngx_http_hivemind_count_configuration_error(const struct hm_name *service);

@@ -109,11 +109,7 @@ static u_char *put_response(u_char *out, const ngx_http_request_t *r)
 
 static u_char *put_outcome(u_char *out, const struct ngx_http_hivemind_outcome *outcome)
 {
-    ngx_str_t service = {};
-    if (outcome->peer) {
-        const struct hm_name *name = &outcome->peer->target.service;
-        service = (ngx_str_t){name->size, (u_char *)name->text};
-    }
+    const ngx_str_t service = ngx_http_hivemind_get_outcome_service(outcome);
     const char *reason = ngx_http_hivemind_get_reason_code(outcome->reason);
     out = put_text(PUT_LITERAL(out, ",\"service\":"), service, WORD_BYTES_MAX);
     out = put_text(PUT_LITERAL(out, ",\"instance\":"), outcome->instance, WORD_BYTES_MAX);

@@ -25,7 +25,8 @@ static bool refuses_client(ngx_http_request_t *r, const struct hm_name *service,
     return !ngx_http_hivemind_note_passed_allowlist(r);
 }
 
-static ngx_int_t refuse_request(ngx_http_request_t *r, const struct hm_pause *pause)
+static ngx_int_t refuse_request(ngx_http_request_t *r, const struct hm_name *service,
+                                const struct hm_pause *pause)
 {
     u_char *seconds = ngx_pnalloc(r->pool, NGX_INT64_LEN + 1);
     if (seconds == nullptr) {
@@ -36,7 +37,7 @@ static ngx_int_t refuse_request(ngx_http_request_t *r, const struct hm_pause *pa
         !ngx_http_hivemind_add_header(r, "Cache-Control", "no-store")) {
         return NGX_HTTP_INTERNAL_SERVER_ERROR;
     }
-    return ngx_http_hivemind_refuse_with_message(r, NGX_HIVEMIND_PAUSED, pause->message);
+    return ngx_http_hivemind_refuse_as_paused(r, service, pause->message);
 }
 
 /* Not inline, so that a request does not pay for the stack frame while no service is paused. */
@@ -51,16 +52,16 @@ static ngx_int_t refuse_request(ngx_http_request_t *r, const struct hm_pause *pa
     }
     const struct hm_site_declaration *site = &request->site->declaration;
     const struct hm_bytes path = ngx_http_hivemind_get_path(r);
+    const struct hm_name *service = hm_site_service_of(site, hm_site_find_route(site, path));
     struct hm_pause pause;
-    if (!hm_site_find_redirect(site, path) &&
-        refuses_client(r, hm_site_service_of(site, hm_site_find_route(site, path)), &pause)) {
-        return refuse_request(r, &pause);
+    if (!hm_site_find_redirect(site, path) && refuses_client(r, service, &pause)) {
+        return refuse_request(r, service, &pause);
     }
     const struct hm_site_login *logins[] = {request->logins.original, request->logins.current};
     HM_EACH(logins, HM_COUNT(logins), login) {
         if (hm_site_login_kind(*login) == HM_LOGIN_SERVICE &&
             refuses_client(r, &(*login)->service, &pause)) {
-            return refuse_request(r, &pause);
+            return refuse_request(r, &(*login)->service, &pause);
         }
     }
     return NGX_OK;

@@ -6,6 +6,7 @@ import datetime
 import itertools
 import json
 import os
+import pathlib
 import signal
 import socket
 import subprocess
@@ -14,6 +15,7 @@ import time
 import namespaces
 import pytest
 from cluster import DEADLINE_S, free_ports, until
+from nginx import files_of
 from nginx_program import nginx_command
 from site_cluster import Application, start_application
 from site_file import apply, route, site
@@ -40,7 +42,7 @@ SERVERS = """access_log /var/log/nginx/access.log; log_format anonymous $status;
         location = /.hivemind/login {{ internal; proxy_pass http://sites; }}
         location ~ ^/(silent|events) {{ proxy_read_timeout 1500ms; proxy_pass http://streams; }} }}
     server {{ listen 127.0.0.1:{exempt}; hivemind_site_rules off; return 200; }}
-    server {{ listen 127.0.0.1:{unrelated}; return 200; }}"""
+    server {{ listen 127.0.0.1:{unrelated}; error_log /var/log/nginx/server-errors.log; return 200; }}"""
 
 
 class Shop(Application):
@@ -56,7 +58,7 @@ class LoggingProxy:
 
     def __init__(self, cluster):
         self.ports, self.numbers = dict(zip(("own", "exempt", "unrelated"), free_ports(3))), itertools.count()
-        self.nginx = cluster.add_proxy("n1")
+        self.control, self.nginx = cluster.control, cluster.add_proxy("n1")
         self.dir, self.log = self.nginx.dir, self.nginx.dir / "hivemind-requests.log"
         assert not self.log.exists(), "access_log is off"
         (self.dir / "disk").mkdir()
@@ -154,6 +156,27 @@ def test_rotations_and_reloads_lose_no_line(proxy):
     assert proxy.find(ids[-1])
     counts = collections.Counter(line["id"] for line in proxy.read(rotated) + proxy.read())
     assert {counts[one] for one in ids} == {1}
+
+
+def test_a_paused_request_names_the_paused_service(proxy):
+    assert proxy.control.cli("pause", "shop").returncode == 0
+    try:
+        line = proxy.find(proxy.send())
+    finally:
+        assert proxy.control.cli("resume", "shop").returncode == 0
+    assert [line[key] for key in ("status", "reason", "service", "instance", "attempts")] == [503, "paused", "shop", None, 0]
+
+
+@pytest.mark.needs("ptrace")
+def test_no_process_keeps_a_rotated_log_open(proxy):
+    logs = [proxy.log, *(proxy.dir / name for name in ("access.log", "shared.log", "server-errors.log"))]
+    for log in logs:
+        log.rename(f"{log}.old")
+    proxy.reopen()
+    master = proxy.nginx.process.pid
+    children = pathlib.Path(f"/proc/{master}/task/{master}/children").read_text().split()
+    assert len(children) == 3, "two workers and the node"
+    until("the rotated logs are closed", lambda: not any(name.endswith(".old") for pid in children for name in files_of(pid)))
 
 
 def test_the_default_file_stops_at_its_limit_until_it_is_rotated(proxy):
