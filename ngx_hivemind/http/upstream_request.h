@@ -45,7 +45,7 @@ struct ngx_http_hivemind_upstream_request {
     /* The handlers of the proxy module that steps/response_framing.c wraps. */
     ngx_int_t (*process_header)(ngx_http_request_t *r);
     ngx_int_t (*reinit_request)(ngx_http_request_t *r);
-    bool is_parsing_response; /* `process_header` has seen bytes of the current try */
+    bool is_parsing_response; /* `process_header` has seen bytes of the current response */
     /* The handlers that steps/response_buffering.c wraps. `filter_input` is NULL with a cache. */
     ngx_int_t (*begin_body)(void *data);
     ngx_event_pipe_input_filter_pt filter_input;

@@ -105,6 +105,12 @@ static ngx_int_t process_header(ngx_http_request_t *r)
     const bool was_reusable = upstream->keepalive;
     const ngx_int_t result = request->process_header(r);
     wrap_parser(request);
+#ifdef NGX_HTTP_UPSTREAM_EARLY_HINTS
+    if (result == NGX_HTTP_UPSTREAM_EARLY_HINTS) { /* another status line follows */
+        request->is_parsing_response = false;
+        upstream->state->status = 0; /* nginx would keep 103, which hides a final 500 */
+    }
+#endif
     if (result != NGX_OK) {
         return result;
     }

@@ -179,7 +179,8 @@ def test_an_ntlm_handshake_with_head_stays_on_one_connection(machine):
 
 @pytest.mark.parametrize("chunk_size", [1, 4096])
 def test_interim_responses_do_not_replace_the_final_response(machine, chunk_size):
-    interim = b"HTTP/1.1 100 Continue\n\nHTTP/1.1 102 Processing\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\n\r\n"
+    interim = b"HTTP/1.1 100 Continue\n\nHTTP/1.1 102 Processing\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\n\r\n" * 2
+    interim += b"HTTP/1.1 102 Processing\r\n\r\n"
 
     def respond(handler):
         handler.connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -191,6 +192,17 @@ def test_interim_responses_do_not_replace_the_final_response(machine, chunk_size
     for path in "/next", "/", "/cached", "/cached":
         assert service.send("GET", path) == (200, None, b"page")
     assert len(service.requests) == 4, "nginx retries /next, and caches the final response"
+
+
+def test_an_error_after_early_hints_is_counted(machine):
+    def respond(handler):
+        handler.wfile.write(b"HTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\n\r\n")
+        reply(handler, 500)
+
+    service = Service(machine, respond)
+    assert service.send("GET")[0] == 500
+    metric = f'hivemind_nginx_service_errors_total{{service="{service.name}"}} 1\n'
+    until("the error is counted", lambda: metric in service.proxy.get("hivemind.localhost", Accept="text/plain"))
 
 
 def test_a_response_without_a_status_line_is_an_error_of_the_service(machine):
