@@ -5,7 +5,12 @@
 #include "ngx_hivemind/http/location_settings.h"
 #include "ngx_hivemind/process/shared_memory.h"
 #include "ngx_hivemind/protocol/guarded_blocks.h"
-#include "ngx_hivemind/routing/admitted_peers.h"
+
+/* The longest timeout that a 32-bit nginx can represent, in whole days. */
+static constexpr ngx_msec_t UNLIMITED_MS = 24 * 24 * 3600 * 1000;
+/* The time for a slow client to read the megabytes in a socket's send buffer. It is finite, because
+ * TCP does not notice that the proxy of an idle connection has lost power. */
+static constexpr ngx_msec_t SEND_BUFFER_MS = 3600 * 1000;
 
 static bool is_guarded(const ngx_http_request_t *r)
 {
@@ -57,6 +62,24 @@ static bool has_guarded_name(const ngx_http_core_srv_conf_t *server)
     return HM_FIND(
         (ngx_http_server_name_t *)server->server_names.elts, server->server_names.nelts, item,
         hm_text_is((struct hm_bytes){item->name.data, item->name.len}, HM_NGINX_GUARDED_NAME));
+}
+
+/* The proxy reads a response only as fast as its client does. Through the large buffers between two
+ * nginx workers, a steady but slow client looks stalled. The proxy sees the client's real progress,
+ * and closes both connections if the client stalls. */
+void ngx_http_hivemind_lift_guarded_timeouts(const ngx_http_core_srv_conf_t *server,
+                                             ngx_http_core_loc_conf_t *location)
+{
+    if (!has_guarded_name(server)) {
+        return;
+    }
+    location->send_timeout = UNLIMITED_MS;
+    /* The proxy also closes first after a response. Linux discards the unsent data of a closed
+     * socket if the peer's receive window stays shut for a few minutes. */
+    location->keepalive_timeout = SEND_BUFFER_MS;
+    location->lingering_close = NGX_HTTP_LINGERING_ALWAYS;
+    location->lingering_time = SEND_BUFFER_MS;
+    location->lingering_timeout = SEND_BUFFER_MS;
 }
 
 /* nginx runs the handlers of a phase from the end of the list, so `handler` precedes those of the

@@ -3,6 +3,7 @@
 #include "core/base/search.h"
 #include "ngx_hivemind/common/upstream_directive.h"
 #include "ngx_hivemind/http/cache_bypass.h"
+#include "ngx_hivemind/http/guarded_servers.h"
 #include "ngx_hivemind/http/request_log.h"
 
 void *ngx_http_hivemind_create_main_settings(ngx_conf_t *cf)
@@ -66,6 +67,7 @@ char *ngx_http_hivemind_merge_location(ngx_conf_t *cf, void *parent, void *child
     if (upstream && upstream->by_vhost) {
         core->client_max_body_size = 0;
     }
+    ngx_http_hivemind_lift_guarded_timeouts(server, core);
     if (ngx_http_hivemind_merge_request_log(cf, parent, child) != NGX_OK) {
         return NGX_CONF_ERROR;
     }
