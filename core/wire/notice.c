@@ -148,9 +148,16 @@ const struct hm_notice_rule_row hm_notice_rules[HM_NOTICE_RULE_COUNT] = {
             .log_level = HM_LOG_ERROR,
             .effect = "nginx refused a public peer, because the name is in a private domain and is "
                       "not declared",
-            .remedy = DECLARATION_REMEDY,
-            .template = DECLARATION_TEMPLATE,
-            .opens = DECLARATION_OPENS,
+            .remedy =
+                "if the client is yours, apply this site, and repeat the restricted routes and the "
+                "login of the service's other sites. PEER lists the public addresses or networks "
+                "of all clients, including the cluster's own machines. Also declare the service's "
+                "public names, which would otherwise get this allowlist. For previews, declare a "
+                "wildcard above their names instead (see `hivemind help declared-sites`)",
+            .template = "{name: NAME, service: SERVICE, allow: [private, PEER]}",
+            .opens = "PEER and the private networks can then request every page of SERVICE that "
+                     "this site does not restrict, also by the service's undeclared names. All "
+                     "instances of SERVICE without --vhost also serve a declared name",
         },
     [HM_NOTICE_SENT_PATH] =
         {

@@ -3,7 +3,7 @@
 #include "core/base/search.h"
 #include "core/base/socket_address.h"
 #include "ngx_hivemind/http/location_settings.h"
-#include "ngx_hivemind/process/shared_memory.h"
+#include "ngx_hivemind/http/trusted_peer.h"
 #include "ngx_hivemind/protocol/guarded_blocks.h"
 
 /* The longest timeout that a 32-bit nginx can represent, in whole days. */
@@ -18,19 +18,6 @@ static bool is_guarded(const ngx_http_request_t *r)
     return ngx_http_hivemind_get_server_settings(server)->is_guarded;
 }
 
-/* This test needs no table, so that the machine's checks pass before nginx has joined. */
-static bool is_own_connection(ngx_connection_t *c, const struct hm_addr *peer)
-{
-    if (hm_addr_is_loopback(peer)) {
-        return true;
-    }
-    if (hm_addr_is_none(peer) || ngx_connection_local_sockaddr(c, nullptr, 0) != NGX_OK) {
-        return false;
-    }
-    const struct hm_addr local = hm_socket_addr(c->local_sockaddr);
-    return hm_addr_same_ip(peer, &local);
-}
-
 /* Runs for each request, so that a revocation also ends a kept-alive connection. A response would
  * reach the client of a wrongly refused nginx, whereas a closed connection makes that nginx retry
  * at another instance. */
@@ -40,8 +27,7 @@ static ngx_int_t check_peer(ngx_http_request_t *r)
         return NGX_DECLINED;
     }
     const struct hm_addr peer = hm_socket_addr(r->connection->sockaddr);
-    if (hm_admitted_peers_contain(&ngx_hivemind_table, &peer) ||
-        is_own_connection(r->connection, &peer)) {
+    if (ngx_http_hivemind_is_nginx_machine(r->connection, &peer)) {
         return NGX_DECLINED;
     }
     ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,

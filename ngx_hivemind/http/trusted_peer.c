@@ -2,6 +2,8 @@
 
 #include "core/base/socket_address.h"
 #include "core/conf/networks.h"
+#include "ngx_hivemind/process/shared_memory.h"
+#include "ngx_hivemind/routing/admitted_peers.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 
 /* Returns nullptr if nginx was built without the realip module. */
@@ -49,37 +51,72 @@ static bool is_neighbor(ngx_connection_t *c, const struct hm_addr *peer)
     return hm_networks_is_neighbor(peer, &local);
 }
 
+/* This test needs no table, so that the machine's checks pass before nginx has joined. */
+static bool is_own_connection(ngx_connection_t *c, const struct hm_addr *peer)
+{
+    if (hm_addr_is_loopback(peer)) {
+        return true;
+    }
+    if (hm_addr_is_none(peer) || ngx_connection_local_sockaddr(c, nullptr, 0) != NGX_OK) {
+        return false;
+    }
+    const struct hm_addr local = hm_socket_addr(c->local_sockaddr);
+    return hm_addr_same_ip(peer, &local);
+}
+
+bool ngx_http_hivemind_is_nginx_machine(ngx_connection_t *c, const struct hm_addr *peer)
+{
+    return hm_admitted_peers_contain(&ngx_hivemind_table, peer) || is_own_connection(c, peer);
+}
+
+/* Tests one address of a request, which `text` spells. */
+typedef bool hop_test(ngx_http_request_t *r, const struct hm_addr *addr, ngx_str_t text);
+
 static bool is_trusted_address(ngx_http_request_t *r, const struct hm_addr *addr, ngx_str_t text)
 {
     return hm_networks_is_private(addr) || is_neighbor(r->connection, addr) || is_listed(r, text);
 }
 
-/* Sets `addr` to the parsed `text`, or to no address. */
-static bool is_trusted(ngx_http_request_t *r, ngx_str_t text, struct hm_addr *addr)
+static bool is_internal_address(ngx_http_request_t *r, const struct hm_addr *addr, ngx_str_t text)
 {
-    if (!hm_forwarded_parse_address((struct hm_bytes){text.data, text.len}, addr)) {
-        *addr = (struct hm_addr){};
-        return false;
-    }
-    return is_trusted_address(r, addr, text);
+    return is_trusted_address(r, addr, text) ||
+           hm_public_hosts_contain(&ngx_hivemind_table, addr) ||
+           ngx_http_hivemind_is_nginx_machine(r->connection, addr);
 }
 
-/* `untrusted` has the address of the connection. Not inline, so that a private peer does not pay
- * for the stack frame. */
-[[gnu::noinline]] static bool are_hops_trusted(ngx_http_request_t *r, struct hm_addr *untrusted)
+/* `hop` has the address of the connection, and receives the address that fails the test. Not
+ * inline, so that a private peer does not pay for the stack frame. */
+[[gnu::noinline]] static bool test_hops(ngx_http_request_t *r, hop_test *test, struct hm_addr *hop)
 {
     const ngx_connection_t *c = r->connection;
-    if (c->sockaddr->sa_family != AF_UNIX && !is_trusted_address(r, untrusted, c->addr_text) &&
-        !is_replaced(r)) {
+    if (c->sockaddr->sa_family != AF_UNIX && !test(r, hop, c->addr_text) && !is_replaced(r)) {
         return false;
     }
+    if (!c->proxy_protocol) {
+        return true;
+    }
     /* A load balancer with the PROXY protocol passes on whatever headers its client sends. */
-    return !c->proxy_protocol || is_trusted(r, c->proxy_protocol->src_addr, untrusted);
+    const ngx_str_t source = c->proxy_protocol->src_addr;
+    if (!hm_forwarded_parse_address((struct hm_bytes){source.data, source.len}, hop)) {
+        *hop = (struct hm_addr){};
+        return false;
+    }
+    return test(r, hop, source);
+}
+
+static inline bool test_peer(ngx_http_request_t *r, hop_test *test, struct hm_addr *hop)
+{
+    *hop = hm_socket_addr(r->connection->sockaddr); /* much faster than parsing the text */
+    return (!r->connection->proxy_protocol && hm_networks_is_private(hop)) ||
+           test_hops(r, test, hop);
 }
 
 bool ngx_http_hivemind_has_trusted_peer(ngx_http_request_t *r, struct hm_addr *untrusted)
 {
-    *untrusted = hm_socket_addr(r->connection->sockaddr); /* much faster than parsing the text */
-    return (!r->connection->proxy_protocol && hm_networks_is_private(untrusted)) ||
-           are_hops_trusted(r, untrusted);
+    return test_peer(r, is_trusted_address, untrusted);
+}
+
+bool ngx_http_hivemind_has_internal_peer(ngx_http_request_t *r, struct hm_addr *outsider)
+{
+    return test_peer(r, is_internal_address, outsider);
 }

@@ -15,5 +15,11 @@
  * returns false, and sets `untrusted` to the address that has failed the test. */
 [[nodiscard]] bool ngx_http_hivemind_has_trusted_peer(ngx_http_request_t *r,
                                                       struct hm_addr *untrusted);
+/* Likewise, but the hosts and the nginx machines also pass the test, at their public addresses. */
+[[nodiscard]] bool ngx_http_hivemind_has_internal_peer(ngx_http_request_t *r,
+                                                       struct hm_addr *outsider);
+/* Returns true if `peer` is an address of this machine, or the member address of an nginx node. */
+[[nodiscard]] bool ngx_http_hivemind_is_nginx_machine(ngx_connection_t *c,
+                                                      const struct hm_addr *peer);
 
 #pragma GCC visibility pop

@@ -1,13 +1,15 @@
 #include "ngx_hivemind/routing/admitted_peers.h"
 
+#include "core/conf/networks.h"
 #include "core/state/authorization/authorization.h"
 #include "core/wire/message.h"
 
 #include <hivemind/sites.h>
 
+#include <stdlib.h>
 #include <string.h>
 
-/* The text of the route is an array of these entries. */
+/* The text of a route is an array of these entries. */
 struct entry {
     uint8_t family;
     uint8_t ip[sizeof(struct hm_addr){}.ip];
@@ -26,12 +28,38 @@ static void append_entry(struct hm_buf *entries, const struct hm_addr *addr)
     hm_buf_append(entries, &entry, sizeof entry);
 }
 
-struct hm_route_key hm_admitted_peers_key(void)
+static struct hm_route_key make_key(const char *role)
 {
     struct hm_route_key key;
-    const bool is_valid = hm_route_key_set(&key, HM_ROUTE_PEERS, hm_bytes_of_text(HM_NGINX_ROLE));
+    const bool is_valid = hm_route_key_set(&key, HM_ROUTE_PEERS, hm_bytes_of_text(role));
     HM_ASSERT(is_valid);
     return key;
+}
+
+typedef bool entry_search(struct hm_bytes entries, const struct entry *wanted);
+
+static bool lists_address(const struct hm_table *table, const char *role, entry_search *search,
+                          const struct hm_addr *peer)
+{
+    const struct hm_route_key key = make_key(role);
+    const struct entry wanted = make_entry(peer);
+    struct hm_table_reader reading;
+    for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
+        struct hm_route route;
+        const bool is_listed =
+            hm_table_find(&reading, &key, &route) && search(hm_route_text(&route), &wanted);
+        if (hm_table_end(&reading)) {
+            return is_listed;
+        }
+    }
+    return false;
+}
+
+/* ---- this machine and the nginx members ---- */
+
+struct hm_route_key hm_admitted_peers_key(void)
+{
+    return make_key(HM_NGINX_ROLE);
 }
 
 /* The record of a failed member can outlast a revocation, for the sake of DNS. */
@@ -90,16 +118,46 @@ static bool has_entry(struct hm_bytes entries, const struct entry *wanted)
 
 bool hm_admitted_peers_contain(const struct hm_table *table, const struct hm_addr *peer)
 {
-    const struct hm_route_key key = hm_admitted_peers_key();
-    const struct entry wanted = make_entry(peer);
-    struct hm_table_reader reading;
-    for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
-        struct hm_route route;
-        const bool is_listed =
-            hm_table_find(&reading, &key, &route) && has_entry(hm_route_text(&route), &wanted);
-        if (hm_table_end(&reading)) {
-            return is_listed;
+    return lists_address(table, HM_NGINX_ROLE, has_entry, peer);
+}
+
+/* ---- the hosts, whose entries are sorted ---- */
+
+struct hm_route_key hm_public_hosts_key()
+{
+    return make_key(HM_ROLE_HOST);
+}
+
+static int compare_entries(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct entry));
+}
+
+void hm_public_hosts_put(struct hm_buf *out, const struct hm_view *view)
+{
+    HM_LOCAL(hm_buf, entries);
+    struct hm_members_walk walk = {};
+    for (const struct hm_member *host;
+         (host = hm_members_next(&view->members, HM_ROLE_HOST, &walk));) {
+        if (!hm_networks_is_private(&host->addr)) {
+            append_entry(&entries, &host->addr);
         }
     }
-    return false;
+    if (entries.size == 0) {
+        return;
+    }
+    qsort(entries.data, entries.size / sizeof(struct entry), sizeof(struct entry), compare_entries);
+    const struct hm_route_key key = hm_public_hosts_key();
+    hm_route_put_certificate(out, &key, &(struct hm_name){}, hm_buf_view(&entries));
+}
+
+static bool has_sorted_entry(struct hm_bytes entries, const struct entry *wanted)
+{
+    return bsearch(wanted, entries.data, entries.size / sizeof *wanted, sizeof *wanted,
+                   compare_entries) != nullptr;
+}
+
+bool hm_public_hosts_contain(const struct hm_table *table, const struct hm_addr *peer)
+{
+    return lists_address(table, HM_ROLE_HOST, has_sorted_entry, peer);
 }

@@ -1,16 +1,17 @@
-/* The addresses that a guarded block admits (protocol/guarded_blocks.h): those of this machine and
- * of the nginx members. They are a route of the table, so that they survive a restart. */
+/* The addresses of the cluster's machines. A guarded block (protocol/guarded_blocks.h) admits this
+ * machine and the nginx members, and an undeclared private name also admits the hosts. Each of the
+ * two lists is a route of the table, so that it survives a restart. */
 #pragma once
 
 #include "core/io/os/interface_addresses.h"
 #include "core/state/state.h"
 #include "ngx_hivemind/routing/table.h"
 
-/* The kind of the route. Release 2.1 would stop reading the saved table at a new kind. The routing
+/* The kind of the routes. Release 2.1 would stop reading the saved table at a new kind. The routing
  * table holds no certificates, so their kind is free there, and nothing lists its routes. */
 #define HM_ROUTE_PEERS HM_ROUTE_CERTIFICATE
 
-/* Returns the key of the route. */
+/* Returns the key of the route with this machine and the nginx members. */
 struct hm_route_key hm_admitted_peers_key(void);
 
 /* Appends the route to `out`, or nothing if the cluster has no nginx member. A failed member may
@@ -23,3 +24,10 @@ void hm_admitted_peers_put(struct hm_buf *out, const struct hm_view *view,
  */
 [[nodiscard]] bool hm_admitted_peers_contain(const struct hm_table *table,
                                              const struct hm_addr *peer);
+
+/* Likewise for the route with the member addresses of the hosts. The route omits private addresses,
+ * which need no exception, and failed hosts, whose addresses may have new owners. */
+struct hm_route_key hm_public_hosts_key();
+void hm_public_hosts_put(struct hm_buf *out, const struct hm_view *view);
+[[nodiscard]] bool hm_public_hosts_contain(const struct hm_table *table,
+                                           const struct hm_addr *peer);

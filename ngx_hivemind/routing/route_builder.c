@@ -34,6 +34,12 @@ static void add_peers(struct hm_route_builder *builder)
     hm_route_keys_add(&builder->outdated, &key);
 }
 
+static void add_hosts(struct hm_route_builder *builder)
+{
+    const struct hm_route_key key = hm_public_hosts_key();
+    hm_route_keys_add(&builder->outdated, &key);
+}
+
 static bool is_wildcard(struct hm_bytes name)
 {
     return hm_bytes_has_prefix(name, hm_bytes_of_text("*."));
@@ -61,6 +67,8 @@ void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
     } else if (hm_name_is(&note->scope, HM_SCOPE_CONSUMERS) ||
                hm_name_is(&note->scope, HM_SCOPE_PERMITS)) {
         add_peers(builder);
+    } else if (note->kind == HM_CHANGE_MEMBERS && hm_name_is(&note->name, HM_ROLE_HOST)) {
+        add_hosts(builder);
     } else if (hm_name_is(&note->scope, HM_SCOPE_PAUSES)) {
         add_name(builder, HM_ROUTE_SERVICE, note->key);
         builder->has_new_pauses = true;
@@ -96,6 +104,7 @@ static void add_all(struct hm_route_builder *builder, const struct hm_table *tab
         add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(name));
     }
     add_peers(builder);
+    add_hosts(builder);
     add_scope(builder, HM_ROUTE_VHOST, records, HM_SCOPE_VHOSTS);
     struct hm_range pauses = hm_records_range(records, HM_SCOPE_PAUSES);
     builder->has_new_pauses |= pauses.first < pauses.end;
@@ -554,14 +563,12 @@ static void add_routed_services(const struct batch *batch, const struct hm_site_
     }
 }
 
-static unsigned find_marks(const struct batch *batch, const struct hm_name_rules *rules)
+static unsigned find_marks(const struct hm_name_rules *rules)
 {
     if (rules->source.size) {
         return 0;
     }
-    /* A machine with a public address has no private network that the name could be meant for. */
-    if (hm_networks_is_private(&batch->builder->own) &&
-        hm_networks_is_private_name(rules->site.name)) {
+    if (hm_networks_is_private_name(rules->site.name)) {
         return HM_ROUTE_UNDECLARED | HM_ROUTE_PRIVATE;
     }
     return HM_ROUTE_UNDECLARED;
@@ -615,8 +622,7 @@ static void make_site(const struct batch *batch, struct hm_bytes name,
     /* As with `login: none`, workers then remove the identity that a client claims. */
     rules.site.options.states_login |= reaches_trusting_service(batch, &rules.site);
     hm_rules_write_name(&rules, &text);
-    hm_route_put_vhost(out, name, service, rules.traits | find_marks(batch, &rules),
-                       hm_buf_view(&text));
+    hm_route_put_vhost(out, name, service, rules.traits | find_marks(&rules), hm_buf_view(&text));
 }
 
 /* ---- publishing ---- */
@@ -696,7 +702,12 @@ static void publish_site(struct batch *batch, struct hm_route_key key)
 static void publish_peers(struct batch *batch, const struct hm_route_key *key)
 {
     HM_LOCAL(hm_buf, route);
-    hm_admitted_peers_put(&route, batch->view, batch->builder->links, batch->builder->link_count);
+    if (hm_text_is((struct hm_bytes){key->name, key->size}, HM_ROLE_HOST)) {
+        hm_public_hosts_put(&route, batch->view);
+    } else {
+        hm_admitted_peers_put(&route, batch->view, batch->builder->links,
+                              batch->builder->link_count);
+    }
     const struct hm_route before = find_route(batch->writer->table, key);
     publish_route(batch, key, &before, hm_buf_view(&route));
 }
@@ -775,12 +786,16 @@ size_t hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writ
         hm_bytes_compare(batch.records->items[declared.first]->key, hm_bytes_of_text("*/")) < 0;
     load_logins(&batch);
     add_due_routes(builder, writer->table, catalog, batch.records);
-    /* Sites come first, so that their rules hold before an instance gets requests. */
+    /* The admitted peers precede the private names that would refuse those peers. */
+    HM_EACH(builder->outdated.items, builder->outdated.count, key) {
+        if (key->kind == HM_ROUTE_PEERS) {
+            publish_peers(&batch, key);
+        }
+    }
+    /* Sites precede services, so that their rules hold before an instance gets requests. */
     for (size_t i = 0; i < builder->outdated.count; i++) {
         if (builder->outdated.items[i].kind == HM_ROUTE_VHOST) {
             publish_site(&batch, builder->outdated.items[i]);
-        } else if (builder->outdated.items[i].kind == HM_ROUTE_PEERS) {
-            publish_peers(&batch, &builder->outdated.items[i]);
         }
     }
     publish_services(&batch);

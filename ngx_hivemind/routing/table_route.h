@@ -89,7 +89,7 @@ HM_MUST_USE bool hm_route_key_set(struct hm_route_key *key, enum hm_route_kind k
  * change. Release 2.1 neither writes nor reads them. */
 enum hm_route_mark : uint8_t {
     HM_ROUTE_UNDECLARED = HM_SITE_TRAIT_SETS, /* neither the name nor a wildcard is declared */
-    /* The name is undeclared and in a private domain, and the node has a private address. */
+    /* The name is undeclared and in a private domain. */
     HM_ROUTE_PRIVATE = 2 * HM_ROUTE_UNDECLARED,
 };
 

@@ -1,14 +1,19 @@
 #include "modules/sites/declared/announcement_review.h"
 
 #include "core/base/memory.h"
+#include "core/conf/networks.h"
 #include "core/node/catalog/module_hosts.h"
 #include "core/node/module_sites.h"
+#include "core/state/membership/feature_hold.h"
 #include "core/state/sites/declared_guards.h"
 #include "core/state/sites/declared_sites.h"
+#include "core/wire/feature.h"
 #include "core/wire/setting_review.h"
 #include "modules/sites/files/site_file.h"
+#include "modules/sites/files/site_inventory.h"
 
 #include <hivemind/records.h>
+#include <hivemind/sites.h>
 
 #include <stdlib.h>
 
@@ -33,10 +38,39 @@ static bool find_served_rules(const struct hm_records *records, const struct hm_
                                   hm_tags_required_traits(instance->tags, instance->tags_count));
 }
 
+/* The operator probably reaches such an nginx from a public address. Release 3.0 admits everyone
+ * there. */
+static bool has_public_nginx(const struct hm_view *view)
+{
+    struct hm_members_walk walk = {};
+    for (const struct hm_member *nginx;
+         (nginx = hm_members_next(&view->members, HM_NGINX_ROLE, &walk));) {
+        if (!hm_networks_is_private(&nginx->addr) &&
+            !hm_member_has_role(nginx, HM_NGINX_NO_SITES) &&
+            hm_member_supported_level(nginx) >= HM_FEATURE_3_1) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void warn_of_private_name(struct hm_bytes name, const struct hm_name *service,
+                                 struct hm_buf *out)
+{
+    hm_buf_printf(out,
+                  "%.*s is an undeclared private name, so nginx returns status 403 to public "
+                  "clients outside the cluster. To admit such a client, add this site to the site "
+                  "file, and run `hivemind site apply`: {name: '%.*s', service: %s, allow: "
+                  "[private, CLIENT_ADDRESS]}. Also list the cluster's public machines that "
+                  "request the name\n",
+                  HM_TEXT(name), HM_TEXT(name), service->text);
+}
+
 static void review_names(const struct hm_view *view, const struct hm_service *instance,
                          struct hm_buf *out)
 {
     const struct hm_records *records = &view->records;
+    struct hm_bytes private_name = {}; /* the first such name is the example for all */
     HM_LOCAL(hm_guard_cache, guards);
     for (uint32_t i = 0; i < instance->vhosts_count && out->size < REPLY_BYTES_MAX; i++) {
         HM_LOCAL(hm_arena, arena);
@@ -44,6 +78,9 @@ static void review_names(const struct hm_view *view, const struct hm_service *in
         struct hm_name_rules rules;
         if (!find_served_rules(records, instance, name, &arena, &rules)) {
             continue;
+        }
+        if (private_name.size == 0 && hm_name_rules_refuse_public_peers(&rules)) {
+            private_name = name;
         }
         if (rules.target.size) {
             hm_buf_printf(out,
@@ -61,6 +98,9 @@ static void review_names(const struct hm_view *view, const struct hm_service *in
                           "(see `hivemind help declared-sites`)\n",
                           HM_TEXT(name), instance->name.text);
         }
+    }
+    if (private_name.size && has_public_nginx(view)) {
+        warn_of_private_name(private_name, &instance->name, out);
     }
 }
 

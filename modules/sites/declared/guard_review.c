@@ -156,9 +156,8 @@ static void review_lost_rules(struct review *review, const struct hm_name_rules 
         review->private_count++ < EFFECTS_MAX) {
         HM_LOCAL(hm_buf, message);
         hm_buf_printf(&message,
-                      "%.*s is a private name and loses the rules of its declaration, so an nginx "
-                      "with a private address then refuses its public peers. To admit them, keep "
-                      "the declaration of %.*s",
+                      "%.*s is a private name and loses the rules of its declaration, so nginx "
+                      "then refuses its public peers. To admit them, keep the declaration of %.*s",
                       HM_TEXT(name), HM_TEXT(old->source));
         add_effect(review, "changed", HM_SITE_SEVERITY_WARNING, name, hm_bytes_of_text("/"),
                    hm_buf_view(&message));

@@ -390,9 +390,9 @@ static void explain_private_names(const struct hm_site_inventory *inventory)
     const struct hm_listed_site *example = HM_FIND(inventory->entries, inventory->count, entry,
                                                    refuses_public_peers(inventory, entry));
     if (example) {
-        hm_print_error("note: even with ALLOW any, an nginx with a private address refuses the "
-                       "public peers of an undeclared private name, such as %.*s. See \"Private "
-                       "names\" in `hivemind help sites`",
+        hm_print_error("note: even with ALLOW any, nginx refuses the public peers of an "
+                       "undeclared private name, such as %.*s. See \"Private names\" in "
+                       "`hivemind help sites`",
                        HM_TEXT(example->site.name));
     }
 }

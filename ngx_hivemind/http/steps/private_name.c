@@ -12,7 +12,7 @@ static inline bool is_refused_by(const struct hm_site *site, ngx_http_request_t 
                                  struct hm_addr *peer)
 {
     return site->marks & HM_ROUTE_PRIVATE && ngx_http_hivemind_has_site_rules(r) &&
-           !ngx_http_hivemind_has_trusted_peer(r, peer);
+           !ngx_http_hivemind_has_internal_peer(r, peer);
 }
 
 /* Likewise for a request whose site has not been looked up, because the table has no rules. */
@@ -25,11 +25,12 @@ static inline bool is_closed_to_peer(ngx_http_request_t *r, struct hm_addr *peer
 [[gnu::noinline]] static void report_refusal(const ngx_http_request_t *r, ngx_str_t name,
                                              const struct hm_addr *peer)
 {
-    ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
-                  "hivemind: access denied: \"%V\" is an undeclared name in a private domain, and "
-                  "the peer is public. To admit public clients, declare the name with `hivemind "
-                  "site apply`",
-                  &name);
+    ngx_log_error(
+        NGX_LOG_ERR, r->connection->log, 0,
+        "hivemind: access denied: \"%V\" is an undeclared name in a private domain, and "
+        "the peer is public and is no host of the cluster. To admit the peer, declare the "
+        "name with an allowlist, and run `hivemind site apply`",
+        &name);
     if (ngx_hivemind_counts) {
         (void)ngx_http_hivemind_raise_site_notice(r, HM_NOTICE_PRIVATE_NAME, HM_ROUTE_VHOST,
                                                   (struct hm_bytes){name.data, name.len}, *peer, 1);
@@ -59,7 +60,7 @@ bool ngx_http_hivemind_admits_to_private_target(
     const struct ngx_http_hivemind_upstream_request *request)
 {
     struct hm_addr peer;
-    if (ngx_http_hivemind_has_trusted_peer(request->r, &peer)) {
+    if (ngx_http_hivemind_has_internal_peer(request->r, &peer)) {
         return true;
     }
     report_refusal(request->r, request->peer.value, &peer);

@@ -1,4 +1,4 @@
-/* Tests which addresses the routing table lists for the guarded blocks. */
+/* Tests which addresses the routing table lists for the guarded blocks and the private names. */
 #include "core/state/authorization/authorization.h"
 #include "core/wire/message.h"
 #include "ngx_hivemind/routing/admitted_peers.h"
@@ -131,4 +131,55 @@ TEST(a_failed_member_stays_until_it_is_forgotten_or_revoked, set_up, tear_down)
 
     change_record(fixture, HM_SCOPE_PERMITS, "node/w2", nullptr);
     assert_false(admits(fixture, "10.0.0.2"));
+}
+
+/* Removes the member if `address` is nullptr. */
+static void change_member(struct fixture *fixture, uint8_t number, const char *role,
+                          const char *address)
+{
+    struct hm_label roles[] = {{hm_name_of(role)}};
+    struct hm_member member = {.id = {{number}}, .roles = roles, .roles_count = 1};
+    const char name[] = {(char)('a' + number), '\0'};
+    member.name = hm_name_of(name);
+    if (address) {
+        member.addr = parse_address(address);
+        hm_members_put(&fixture->view.members, &member);
+    } else {
+        assert_true(hm_members_remove(&fixture->view.members, &member.id));
+    }
+    hm_catalog_refresh(fixture->catalog, &member.id);
+}
+
+static bool lists_host(struct fixture *fixture, const char *address)
+{
+    assert_false(admits(fixture, address));
+    const struct hm_addr peer = parse_address(address);
+    return hm_public_hosts_contain(&fixture->table, &peer);
+}
+
+TEST(the_public_hosts_follow_the_members_and_open_no_block, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    static const char *const hosts[] = {"203.0.113.9", "2001:db8::2", "192.0.2.7", "198.51.100.1",
+                                        "192.0.2.1"};
+    put_member(fixture, "w1", "nginx", "10.0.0.1", false);
+    for (size_t i = 0; i < HM_COUNT(hosts); i++) {
+        assert_false(lists_host(fixture, hosts[i]));
+        change_member(fixture, (uint8_t)(i + 1), "host", hosts[i]);
+    }
+    change_member(fixture, 9, "dns", "192.0.2.53");
+    HM_EACH(hosts, HM_COUNT(hosts), host) {
+        assert_true(lists_host(fixture, *host));
+    }
+    assert_false(lists_host(fixture, "192.0.2.53"));
+    assert_false(hm_table_has_rules(&fixture->table));
+
+    change_member(fixture, 1, "host", "203.0.113.10");
+    assert_true(lists_host(fixture, "203.0.113.10"));
+    assert_false(lists_host(fixture, hosts[0]));
+    change_member(fixture, 2, "dns", hosts[1]);
+    assert_false(lists_host(fixture, hosts[1]));
+    change_member(fixture, 3, "host", nullptr);
+    assert_false(lists_host(fixture, hosts[2]));
+    assert_true(lists_host(fixture, hosts[3]));
 }

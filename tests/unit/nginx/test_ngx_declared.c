@@ -269,7 +269,7 @@ static bool is_private(struct proxy *proxy, const char *name)
     return is_marked;
 }
 
-TEST(a_private_name_is_marked_while_it_is_undeclared_and_the_node_is_private)
+TEST(a_private_name_is_marked_while_it_is_undeclared)
 {
     static const char name[] = "photos.home.arpa";
     HM_LOCAL(proxy, proxy);
@@ -280,9 +280,6 @@ TEST(a_private_name_is_marked_while_it_is_undeclared_and_the_node_is_private)
                      0);
     assert_true(announce(world, FIRST, "photos", name, ""));
     proxy.builder.own = (struct hm_addr){.family = 4, .ip = {192, 0, 2, 80}};
-    assert_false(is_private(&proxy, name));
-    proxy.builder.own = (struct hm_addr){.family = 4, .ip = {192, 168, 1, 2}};
-    proxy.builder.all = true;
     assert_true(is_private(&proxy, name));
     hm_writer_close(&proxy.writer); /* as in a reload */
     assert_int_equal(hm_writer_open(&proxy.writer, &proxy.table), HM_OK);

@@ -23,7 +23,7 @@ function makePath({prefix, service, strip, redirect, clients, login, users}) {
 }
 
 /* Every list of a site's paths ends with this note. */
-const makeAccessNote = site => makeRemark(site.private_name ? "Private name: an nginx with a private address refuses public peers" : "");
+const makeAccessNote = site => makeRemark(site.private_name ? "Private name: nginx refuses public peers outside the cluster" : "");
 
 function makeSiteCells(site) {
     const cell = (label, ...parts) => make("td", {"data-label": label}, make("div", {}, ...parts));
