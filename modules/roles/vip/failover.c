@@ -1,6 +1,9 @@
 /* VIP failover: ranks the candidate hosts, and decides when to take over from the holder. */
 #include "modules/roles/vip/vip.h"
 
+#include "core/service/instance_entry.h"
+#include "core/service/refusing_port.h"
+
 #include <hivemind/sites.h>
 
 #define PROBE_INTERVAL_MS 100u /* interval of probes for a suspected holder */
@@ -8,6 +11,29 @@
 /* Number of top-ranked hosts that each get an exclusive time slot to take a VIP. The remaining
  * hosts race, because most of them may not be in the VIP's network. */
 #define FIRST_HOSTS 2u
+/* Additional delay of a takeover by or from a refusing host. A refusing host waits for the other
+ * hosts, because it cannot know whether they are in the VIP's network. A host waits before it
+ * displaces a refusing holder, because its own port may be new and about to refuse too. */
+#define REFUSAL_WAIT_MS 2000u
+
+/* A host with an instance that is eligible for the VIP. */
+struct candidate {
+    const struct hm_name *host;
+    bool has_vip_role; /* false only for the subject of the ranking */
+    bool is_suspect;
+    bool refuses; /* all of its eligible instances refuse connections */
+};
+
+/* Hosts of a later tier are preferred. The subject tests a new VIP, so it follows the others. */
+enum tier {
+    TIER_YIELDING_SUBJECT,
+    TIER_YIELDING,
+    TIER_SUBJECT,
+    TIER_SUSPECT,
+    TIER_HOLDS_ANOTHER,
+    TIER_FREE,
+    TIER_COUNT
+};
 
 /* A ranking in progress. The consumer records are read once, because a service can have thousands
  * of instances. */
@@ -17,6 +43,8 @@ struct ranking_pass {
     size_t vip_member_count;
     struct hm_addr *nginx_members; /* sorted addresses of the live members with the nginx role */
     size_t nginx_member_count;
+    struct candidate *candidates;
+    size_t candidate_count;
 };
 
 static void read_members(struct ranking_pass *pass)
@@ -77,34 +105,68 @@ static void visit_instance(void *context, const struct hm_module_instance *insta
                                hm_name_equal_nocase(instance->host, ranking->host);
         return;
     }
-    const struct hm_vips *vips = hm_module_state(ranking->ctx);
     struct hm_name host = hm_name_lower(instance->host);
     bool can_have = has_vip_role(pass, &host);
     bool is_subject = hm_name_equal(&host, ranking->host);
-    if ((can_have || is_subject) && instance->served && instance->healthy &&
-        !hm_name_equal(&host, &ranking->last)) {
-        uint64_t score = hm_hash(ranking->seed, hm_name_bytes(&host));
-        bool holds_another = HM_FIND(vips->items, vips->count, vip,
-                                     hm_name_equal(&vip->holder, &host) &&
-                                         hm_name_equal(&vip->service, instance->service));
-        uint64_t quarters = 2;
-        if (instance->suspect) {
-            quarters = 0;
-        } else if (holds_another) {
-            quarters = 1;
-        }
-        uint64_t rank = is_subject ? 1 : score / 4 + quarters * (UINT64_MAX / 4);
-        if (can_have && rank < ranking->rank_limit && rank >= ranking->rank) {
-            ranking->first = host;
-            ranking->rank = rank;
-        }
-        ranking->passes |= can_have && is_subject;
-        ranking->is_suspect |= is_subject && (instance->suspect || !can_have);
-        if (can_have && !instance->suspect &&
-            score > hm_hash(ranking->seed, hm_name_bytes(ranking->host))) {
-            ranking->before++;
-        }
-        ranking->last = host;
+    if (!(can_have || is_subject) || !instance->served || !instance->healthy) {
+        return;
+    }
+    bool refuses = hm_service_refuses(hm_module_hosts_service(instance));
+    size_t count = pass->candidate_count;
+    if (count && hm_name_equal_nocase(pass->candidates[count - 1].host, &host)) {
+        pass->candidates[count - 1].refuses &= refuses;
+    } else {
+        HM_APPEND(pass->candidates, pass->candidate_count) =
+            (struct candidate){instance->host, can_have, instance->suspect, refuses};
+    }
+}
+
+/* A backup instance can hold a VIP like any other instance. */
+static bool replaces_refusing(const struct candidate *candidate)
+{
+    return candidate->has_vip_role &&
+           hm_instance_replaces_refusing(!candidate->is_suspect, candidate->refuses, false);
+}
+
+static bool holds_another(struct hm_module_ctx *ctx, const struct hm_name *service,
+                          const struct hm_name *host)
+{
+    const struct hm_vips *vips = hm_module_state(ctx);
+    return HM_FIND(vips->items, vips->count, vip,
+                   hm_name_equal(&vip->holder, host) && hm_name_equal(&vip->service, service));
+}
+
+/* `yields`: the candidate refuses connections, and another host replaces it. */
+static void rank_candidate(struct hm_vip_ranking *ranking, const struct hm_name *service,
+                           const struct candidate *candidate, bool yields)
+{
+    struct hm_name host = hm_name_lower(candidate->host);
+    enum tier tier = TIER_FREE;
+    if (hm_name_equal(&host, ranking->host)) {
+        tier = yields ? TIER_YIELDING_SUBJECT : TIER_SUBJECT;
+        ranking->passes = candidate->has_vip_role;
+        ranking->is_suspect = candidate->is_suspect || !candidate->has_vip_role;
+        ranking->yields = yields;
+        ranking->replaces_refusing = replaces_refusing(candidate);
+    } else if (yields) {
+        tier = TIER_YIELDING;
+    } else if (candidate->is_suspect) {
+        tier = TIER_SUSPECT;
+    } else if (holds_another(ranking->ctx, service, &host)) {
+        tier = TIER_HOLDS_ANOTHER;
+    }
+    if (!candidate->has_vip_role) {
+        return;
+    }
+    uint64_t score = hm_hash(ranking->seed, hm_name_bytes(&host));
+    uint64_t rank = 1 + score / TIER_COUNT + tier * (UINT64_MAX / TIER_COUNT);
+    if (rank < ranking->rank_limit && rank >= ranking->rank) {
+        ranking->first = host;
+        ranking->rank = rank;
+    }
+    if (!candidate->is_suspect && !yields &&
+        score > hm_hash(ranking->seed, hm_name_bytes(ranking->host))) {
+        ranking->before++;
     }
 }
 
@@ -120,6 +182,12 @@ struct hm_vip_ranking hm_vip_rank_hosts(struct hm_module_ctx *ctx, const struct 
         hm_module_instances(ctx, service, visit_fitness, &pass);
     }
     hm_module_instances(ctx, service, visit_instance, &pass);
+    bool has_replacement =
+        HM_FIND(pass.candidates, pass.candidate_count, one, replaces_refusing(one));
+    HM_EACH(pass.candidates, pass.candidate_count, candidate) {
+        rank_candidate(&pass.ranking, service, candidate, has_replacement && candidate->refuses);
+    }
+    hm_free(pass.candidates);
     hm_free(pass.vip_members);
     hm_free(pass.nginx_members);
     return pass.ranking;
@@ -168,9 +236,12 @@ hm_ms hm_vip_stand_by(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
         } else {
             vip->unanswered_since = HM_NEVER;
         }
-        vip->takeover_at = is_free ? hm_min(vip->takeover_at,
-                                            now + hm_min(own.before, FIRST_HOSTS) * HM_VIP_NEXT_MS)
-                                   : HM_NEVER;
+        bool displaces = !is_free && can_take_over && own.replaces_refusing && holder.yields;
+        hm_ms delay = hm_min(own.before, FIRST_HOSTS) * HM_VIP_NEXT_MS;
+        if (own.yields || displaces) {
+            delay += REFUSAL_WAIT_MS;
+        }
+        vip->takeover_at = is_free || displaces ? hm_min(vip->takeover_at, now + delay) : HM_NEVER;
     }
     if (now < vip->takeover_at) {
         return hm_min(vip->takeover_at, probe_at);

@@ -20,6 +20,13 @@ static struct hm_id find_member_id(const struct hm_module_ctx *ctx, const struct
     return (struct hm_id){{0}};
 }
 
+/* Returns true if the current holder would take the VIP back from a refusing host. */
+static bool has_working_holder(struct hm_module_ctx *ctx, const struct hm_addr *addr)
+{
+    const struct hm_vip *vip = hm_vip_find(hm_module_state(ctx), addr);
+    return vip && hm_vip_rank_hosts(ctx, addr, &vip->service, &vip->holder, 0).replaces_refusing;
+}
+
 /* Forwards a request to the intended holder: the specified host, or else the best host not tried
  * yet. */
 static void forward_request(struct hm_module_ctx *ctx, struct hm_vip_request *request)
@@ -45,6 +52,11 @@ static void forward_request(struct hm_module_ctx *ctx, struct hm_vip_request *re
         hm_vip_reply(
             ctx, &request->token, HM_DENIED, "",
             "nginx on that host is not a cluster member: run `hivemind doctor` on that host");
+    } else if (host->size && ranking.yields && has_working_holder(ctx, &request->addr)) {
+        hm_vip_reply(ctx, &request->token, HM_DENIED, "",
+                     "service %s refuses connections on that host: start the application. If its "
+                     "port is forwarded only for other machines, announce it with `--check none`",
+                     service->text);
     } else if (host->size ? !ranking.passes : !ranking.first.size) {
         const char *reason;
         if (!host->size) {

@@ -211,12 +211,16 @@ struct hm_vip_ranking {
     bool passes;     /* `host` is eligible to hold the VIP */
     bool is_suspect; /* `host` is suspected, or lacks the vip role */
     bool is_outside; /* `host` is excluded because its nginx is not a member */
-    unsigned before; /* number of eligible hosts that are ranked before `host` */
-    /* Only ranks below this value count; suspected hosts rank low, and `host` lowest. */
+    /* `host` refuses connections (core/service/refusing_port.h), and another host is preferred.
+     * `host` stays eligible, because that host may be outside the VIP's network. */
+    bool yields;
+    bool replaces_refusing; /* refusing hosts yield to `host` */
+    unsigned before;        /* number of eligible hosts that are ranked before `host` */
+    /* Only ranks below this value count. Suspected hosts rank low, `host` lower, and the hosts that
+     * yield lowest. */
     uint64_t rank_limit;
     struct hm_name first; /* best eligible host under `rank_limit`; empty if none */
     uint64_t rank;        /* rank of `first` */
-    struct hm_name last;  /* the previous host that was ranked */
     /* Best nginx fitness of all hosts (flags such as HM_VIP_AT_PORT_80); hosts with a lower
      * fitness are excluded. */
     unsigned fitness;
@@ -225,8 +229,8 @@ struct hm_vip_ranking {
 struct hm_vip_ranking hm_vip_rank_hosts(struct hm_module_ctx *ctx, const struct hm_addr *vip,
                                         const struct hm_name *service, const struct hm_name *host,
                                         uint64_t below);
-/* Takes over the VIP if its holder is no longer eligible and this node is. Returns the time of
- * the next check. */
+/* Takes over the VIP if this node is eligible, and the holder is no longer eligible or yields to
+ * this node. Returns the time of the next check. */
 hm_ms hm_vip_stand_by(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now);
 
 /* ---- holder.c ---- */

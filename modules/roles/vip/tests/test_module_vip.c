@@ -21,6 +21,7 @@ struct machine {
     struct hm_name name;
     bool is_stopped; /* the process is paused, but the kernel still runs */
     bool serves;     /* its instance of the service is healthy */
+    bool refuses;    /* the port of that instance refuses connections */
     bool is_suspect; /* it is suspected of having failed */
     bool is_away;    /* it is not in the network of the VIP */
     bool is_late;    /* it receives no record updates */
@@ -30,7 +31,8 @@ struct machine {
     hm_ms command_ends; /* when the last run of the command ends */
     struct hm_vip_received received[WRITES];
     size_t received_count;
-    uint16_t port; /* port of its instance */
+    uint16_t port;        /* port of its instance */
+    bool has_second_port; /* it has a second instance, which never refuses */
 };
 
 static struct {
@@ -125,12 +127,19 @@ void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *
     (void)ctx;
     for (size_t i = 0; i < MACHINES; i++) {
         struct hm_addr addr = {4, {10, 0, 1, (uint8_t)i}, world.machines[i].port};
-        each(context, &(struct hm_module_instance){.service = service,
-                                                   .host = &world.machines[i].name,
-                                                   .addr = &addr,
-                                                   .served = true,
-                                                   .healthy = world.machines[i].serves,
-                                                   .suspect = world.machines[i].is_suspect});
+        struct hm_service entry = {.name = *service};
+        const struct hm_module_instance instance = {.service = &entry.name,
+                                                    .host = &world.machines[i].name,
+                                                    .addr = &addr,
+                                                    .served = true,
+                                                    .healthy = world.machines[i].serves,
+                                                    .suspect = world.machines[i].is_suspect};
+        entry.health = world.machines[i].refuses ? HM_HEALTH_FAILING : HM_HEALTH_UNKNOWN;
+        each(context, &instance);
+        if (world.machines[i].has_second_port) {
+            entry.health = HM_HEALTH_UNKNOWN;
+            each(context, &instance);
+        }
     }
 }
 
@@ -687,4 +696,121 @@ TEST(test_a_malformed_record_releases_the_vip)
     run_for(3000);
     assert_int_equal(holders(), 0);
     tear_down();
+}
+
+/* ---- ports that refuse connections ---- */
+
+/* Makes the port of every machine refuse connections, except for machine `working`, if it exists.
+ */
+static void refuse_except(size_t working)
+{
+    for (size_t i = 0; i < MACHINES; i++) {
+        world.machines[i].refuses = i != working;
+    }
+    notice();
+}
+
+TEST(test_a_failover_skips_refusing_hosts)
+{
+    for (size_t working = 1; working < MACHINES; working++) {
+        set_up();
+        world.machines[0].serves = false;
+        refuse_except(working);
+        run_for(100);
+        assert_int_equal(world.neighbor, world.machines[working].mac);
+        run_for(10000);
+        assert_true(has_vip(&world.machines[working]) && world.commits == 2);
+        tear_down();
+    }
+}
+
+TEST(test_a_refusing_holder_yields_to_a_working_host)
+{
+    set_up();
+    refuse_except(3);
+    run_for(10000);
+    assert_true(has_vip(&world.machines[3]) && holders() == 1 && world.commits == 2);
+    tear_down();
+}
+
+TEST(test_a_holder_with_one_working_instance_does_not_yield)
+{
+    set_up();
+    world.machines[0].has_second_port = true;
+    refuse_except(3);
+    run_for(10000);
+    assert_true(has_vip(&world.machines[0]) && world.commits == 1);
+    tear_down();
+}
+
+/* All ports are forwarded. A host that starts needs a moment to find that its port refuses. */
+TEST(test_a_starting_host_does_not_displace_a_forwarded_port)
+{
+    set_up();
+    refuse_except(3);
+    run_for(1500);
+    refuse_except(MACHINES);
+    run_for(10000);
+    assert_true(has_vip(&world.machines[0]) && world.commits == 1);
+    tear_down();
+}
+
+TEST(test_a_forwarded_port_gets_the_vip_if_no_other_host_can)
+{
+    enum { ALL_REFUSE, OTHER_NETWORK, SUSPECTED, UNHEALTHY, WITHOUT_ROLE, OBSTACLES };
+    for (int obstacle = 0; obstacle < OBSTACLES; obstacle++) {
+        set_up();
+        struct machine *other = &world.machines[3];
+        other->is_away = obstacle == OTHER_NETWORK;
+        other->is_suspect = other->is_stopped = obstacle == SUSPECTED;
+        other->serves = obstacle != UNHEALTHY;
+        for (size_t i = 0; obstacle == WITHOUT_ROLE && i < MACHINES; i++) {
+            put_record(&world.machines[i], HM_SCOPE_CONSUMERS, "w3", (struct hm_bytes){});
+        }
+        world.machines[0].serves = false;
+        refuse_except(obstacle == ALL_REFUSE ? MACHINES : 3);
+        run_for(obstacle == OTHER_NETWORK ? 3100 : 600);
+        assert_int_equal(world.commits, 2);
+        run_for(10000);
+        assert_true(holders() == 1 && !has_vip(&world.machines[0]) && world.commits == 2);
+        tear_down();
+    }
+}
+
+/* The host that receives `vip add` is otherwise ranked last. */
+TEST(test_a_new_vip_tries_refusing_hosts_last)
+{
+    const struct hm_addr vip = {.family = 4};
+    const struct hm_name web = hm_name_of("web");
+    set_up();
+    struct machine *own = &world.machines[1];
+    refuse_except(1);
+    struct hm_vip_ranking ranking = {.rank = UINT64_MAX};
+    for (size_t i = 0; i < MACHINES; i++) {
+        ranking = hm_vip_rank_hosts(&own->ctx, &vip, &web, &own->name, ranking.rank);
+        assert_int_not_equal(ranking.first.size, 0);
+        assert_int_equal(hm_name_equal(&ranking.first, &own->name), i == 0);
+    }
+    tear_down();
+}
+
+TEST(test_a_move_from_a_working_to_a_refusing_host_is_refused)
+{
+    HM_LOCAL(hm_buf, body);
+    hm_vip_change_encode(
+        &(struct hm_vip_change){.address = hm_name_of(VIP), .host = hm_name_of("w2")}, &body);
+    const struct hm_role_request request = {
+        .role = "vip", .number = HM_VIP_MOVE, .body = hm_buf_view(&body), .token = 1};
+    for (size_t working = 0; working < 2; working++) {
+        set_up();
+        struct hm_module_ctx *ctx = &world.machines[0].ctx;
+        world.machines[1].is_away = true;
+        refuse_except(working);
+        hm_buf_clear(&ctx->answer);
+        hm_vip_module.role_request(ctx, &request);
+        /* The fixture cannot forward an accepted request. */
+        assert_non_null(strstr(fixture_text(&ctx->answer),
+                               working == 0 ? "DENIED: service web refuses connections" : "BUSY"));
+        tear_down();
+    }
 }
