@@ -43,7 +43,8 @@ struct hm_gip_addrs {
     const struct hm_module_ctx *vips_of; /* not NULL if the addresses are local VIPs */
     bool needs_ipv4; /* the VIPs are IPv6-only, so add the hosts' IPv4 addresses */
     bool is_healthy;
-    bool has_all; /* `items` also includes the addresses of unhealthy instances */
+    bool has_all;        /* `items` also includes the addresses of unhealthy instances */
+    bool omits_refusing; /* see core/service/refusing_port.h */
 };
 
 struct hm_bytes hm_gip_record(const struct hm_module_ctx *ctx, const char *scope, const char *key);

@@ -1,5 +1,7 @@
 /* Tests requests to the dc role in a simulated cluster. */
+#include "core/service/site_settings.h"
 #include "modules/roles/dc/gips.h"
+#include "tests/publish_config.h"
 #include "tests/unit/secure_world.h"
 
 #include <hivemind/sites.h>
@@ -100,5 +102,48 @@ TEST(test_only_the_services_of_gips_wake_the_role)
     assert_true(is_woken_by(node->modules, "Shop"));
     assert_true(is_woken_by(node->modules, HM_SITES_SERVICE));
     assert_false(is_woken_by(node->modules, "web"));
+    finish(&cluster);
+}
+
+static struct hm_service shop_instance;
+
+static enum hm_status publish_shop(struct hm_module_ctx *ctx, struct hm_buf *)
+{
+    hm_module_publish_config(
+        ctx, &(struct hm_host_config){.services = &shop_instance, .services_count = 1});
+    return HM_OK;
+}
+
+/* Starts a host of the service `shop`, and returns the addresses that the DC then offers. */
+static struct hm_gip_addrs add_shop_host(struct cluster *cluster, const char *name,
+                                         struct hm_service instance)
+{
+    static struct hm_module module;
+    const struct hm_gip gip = {.service = hm_name_of("shop")};
+    module = host_module;
+    module.start = publish_shop;
+    shop_instance = instance;
+    shop_instance.name = gip.service;
+    shop_instance.port = 8080;
+    shop_instance.weight = 100;
+    start(cluster, name, &module, false);
+    run_for(cluster, 3000);
+    return hm_gip_local_addrs(cluster->nodes[3]->modules, "shop.example", &gip, false);
+}
+
+TEST(test_an_offer_omits_a_refusing_instance_only_beside_a_working_instance)
+{
+    struct cluster cluster = {};
+    struct hm_label backup = {hm_name_of(HM_BACKUP_TAG)};
+    start_seven(&cluster);
+    struct hm_gip_addrs offer =
+        add_shop_host(&cluster, "forwarded", (struct hm_service){.health = HM_HEALTH_FAILING});
+    assert_true(offer.is_healthy && offer.count == 1);
+    const struct hm_addr refusing = offer.items[0];
+    offer = add_shop_host(&cluster, "spare", (struct hm_service){.tags = &backup, .tags_count = 1});
+    assert_true(offer.is_healthy && offer.count == 2);
+    offer = add_shop_host(&cluster, "working", (struct hm_service){});
+    assert_true(offer.is_healthy && offer.count == 2);
+    assert_null(HM_FIND(offer.items, offer.count, addr, hm_addr_same_ip(addr, &refusing)));
     finish(&cluster);
 }
