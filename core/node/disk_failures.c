@@ -1,11 +1,13 @@
 /* Passes the node's writes to the disk, one batch at a time. If a write fails, for example
- * because the disk is full, the write is retried and the consequences are logged. */
+ * because the disk is full, the write is retried and the consequences are logged. A write that
+ * hangs is logged too. */
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/data_directory_internal.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/node_struct.h"
 
 #define RETRY_MS 1000u
+#define CHECK_MS 5000u /* interval between the checks of a batch in flight */
 
 static void start_background_batch(struct hm_node *node)
 {
@@ -27,6 +29,7 @@ static void send_batch(struct hm_node *node, const struct hm_disk_op *ops, size_
 {
     struct hm_disk_queue *disk = node->disk_queue;
     disk->busy = true;
+    disk->check_at = node->now + CHECK_MS;
     disk->journal_is_out = journal;
     disk->number = ++disk->number_last;
     hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_DISK,
@@ -123,6 +126,30 @@ static void retry_writes(struct hm_node *node)
     }
 }
 
+/* A late check counts as one interval, because the disk of a paused machine was paused too. */
+static void check_batch_in_flight(struct hm_node *node)
+{
+    struct hm_disk_queue *disk = node->disk_queue;
+    if (!disk->busy || node->now < disk->check_at) {
+        return;
+    }
+    bool was_hung = hm_data_hung_seconds(node) != 0;
+    disk->waited_ms += CHECK_MS;
+    disk->check_at = node->now + CHECK_MS;
+    if (!was_hung && hm_data_hung_seconds(node)) {
+        hm_io_queue_log(node, HM_LOG_ERROR, "disk hangs",
+                        "seconds=%llu consequence=\"this node stores nothing until the disk "
+                        "responds\"",
+                        (unsigned long long)hm_data_hung_seconds(node));
+    }
+}
+
+static void tick_disk(struct hm_node *node)
+{
+    retry_writes(node);
+    check_batch_in_flight(node);
+}
+
 static void note_failure(struct hm_node *node, enum hm_status status)
 {
     struct hm_disk_queue *disk = node->disk_queue;
@@ -164,7 +191,12 @@ void hm_data_on_disk_done(struct hm_node *node, uint64_t number, enum hm_status 
     if (!disk->busy || number != disk->number) {
         return;
     }
+    if (hm_data_hung_seconds(node)) {
+        hm_io_queue_log(node, HM_LOG_INFO, "disk responds again", "seconds=%llu",
+                        (unsigned long long)hm_data_hung_seconds(node));
+    }
     bool journal = disk->journal_is_out;
+    disk->waited_ms = 0;
     disk->busy = false;
     disk->journal_is_out = false;
     if (journal) {
@@ -175,10 +207,10 @@ void hm_data_on_disk_done(struct hm_node *node, uint64_t number, enum hm_status 
     note_failure(node, status);
 }
 
-static hm_ms retries_at(const struct hm_node *node)
+static hm_ms disk_deadline(const struct hm_node *node)
 {
-    return hm_min(node->disk_queue->busy ? HM_NEVER : node->disk_queue->retry_at,
-                  node->disk_queue->side_retry_at);
+    const struct hm_disk_queue *disk = node->disk_queue;
+    return hm_min(disk->busy ? disk->check_at : disk->retry_at, disk->side_retry_at);
 }
 
 static void init_disk(struct hm_node *node)
@@ -196,8 +228,8 @@ static void free_disk(struct hm_node *node)
 const struct hm_subsystem hm_subsystem_disk_queue = {
     .size = sizeof(struct hm_disk_queue),
     .init = init_disk,
-    .tick = retry_writes,
-    .deadline = retries_at,
+    .tick = tick_disk,
+    .deadline = disk_deadline,
     .settle = pump_disk,
     .fini = free_disk,
 };

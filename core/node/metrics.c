@@ -12,6 +12,7 @@
 #include "core/node/modules.h"
 #include "core/node/queries/health_text.h"
 #include "core/node/queries/listing_queue.h"
+#include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/service/service_pause.h"
 #include "core/wire/metrics_text.h"
@@ -258,8 +259,8 @@ static void report_node_numbers(struct hm_node *node)
         {"hivemind_network_incoming_streams_limit",
          "Number of incoming streams above which the node closes the longest-idle stream",
          hm_control_status_counter(node, "net.streams_in_max"), 0},
-        {"hivemind_disk_failed", "Whether writes to the data directory are failing",
-         node->disk_failure != HM_OK, 0},
+        {"hivemind_disk_failed", "Whether writes to the data directory fail or hang",
+         hm_data_disk_has_failed(node), 0},
         {"hivemind_event_index", "Index of the latest event that the node has seen",
          node->view->index, 0},
         {"hivemind_epoch",

@@ -12,6 +12,9 @@
 #define HM_UNADMITTED_FIELD_PREFIX  "control.unadmitted."
 #define HM_UNADMITTED_OMITTED_FIELD "control.unadmitted_omitted"
 
+/* While the node's disk hangs, its status has this field with the duration in seconds. */
+#define HM_DISK_HUNG_FIELD "disk.hung_seconds"
+
 /* A set of conditions is a bit mask. */
 enum hm_node_condition {
     HM_NODE_IS_MEMBER = 1 << 0,

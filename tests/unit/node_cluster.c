@@ -209,6 +209,8 @@ void drain(struct cluster *cluster, size_t number)
             hm_buf_clear(&cluster->enrolled);
             hm_buf_append(&cluster->enrolled, action.bytes.data, action.bytes.size);
             cluster->enrolled_status = action.status;
+        } else if (action.kind == HM_IO_ACTION_DISK && cluster->hung[number]) {
+            cluster->hung_batch[number] = action.number;
         } else if (action.kind == HM_IO_ACTION_DISK) {
             if (action.ops[0].kind == HM_DISK_REMOVE &&
                 strcmp(action.ops[0].file, HM_NODE_BOOTSTRAP_FILE) == 0) {

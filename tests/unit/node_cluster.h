@@ -61,6 +61,8 @@ struct cluster {
     bool stopped[NODES_MAX];
     enum hm_status ends[NODES_MAX]; /* exit status of stopped nodes */
     bool full[NODES_MAX];           /* the node's disk is full */
+    bool hung[NODES_MAX];           /* the node's disk completes no write */
+    uint64_t hung_batch[NODES_MAX]; /* the number of the last such write */
     bool no_datagrams[NODES_MAX];   /* a firewall drops datagrams to the node */
     bool no_streams[NODES_MAX];
     bool broken_links[NODES_MAX][NODES_MAX]; /* all packets are lost: [sender][receiver] */

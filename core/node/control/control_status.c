@@ -4,6 +4,7 @@
 
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/control/cluster_bootstrap.h"
+#include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"
@@ -13,6 +14,9 @@
 
 const char *hm_control_status_disk_text(const struct hm_node *node)
 {
+    if (hm_data_hung_seconds(node)) {
+        return "not responding";
+    }
     return node->config.durable ? hm_status_text(node->disk_failure) : "memory only";
 }
 
@@ -77,7 +81,7 @@ static enum hm_status write_summary(const struct hm_node *node,
         return HM_NO_QUORUM;
     }
     bool has_quorum = hm_raft_has_quorum(node->control.raft, node->now);
-    if (!has_quorum && node->disk_failure != HM_OK) {
+    if (!has_quorum && hm_data_disk_has_failed(node)) {
         snprintf(text, size,
                  "degraded: %s cannot write to its disk and does not vote until it can: check the "
                  "quorum on another control node",
@@ -99,6 +103,10 @@ static enum hm_status write_summary(const struct hm_node *node,
         snprintf(text, size, "quorum available with %zu voter%s", voting, voting == 1 ? "" : "s");
     if (silent) {
         used += snprintf(text + used, size - (size_t)used, ", %zu of them unreachable", silent);
+    }
+    if (hm_data_hung_seconds(node)) {
+        used += snprintf(text + used, size - (size_t)used, "; the disk of %s does not respond",
+                         node->config.name.text);
     }
     if (warns) {
         snprintf(text + used, size - (size_t)used, "; %s", lost);

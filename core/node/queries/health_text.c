@@ -271,6 +271,15 @@ enum hm_status hm_health_describe(struct hm_node *node, char *text, size_t size,
                  hm_status_text(node->disk_failure), without_disk(node));
         return node->disk_failure;
     }
+    if (hm_data_hung_seconds(node)) {
+        snprintf(text, size,
+                 "degraded: this node's disk has not completed a write for %llu seconds; until the "
+                 "disk responds, %s",
+                 (unsigned long long)hm_data_hung_seconds(node),
+                 node->control.raft ? "the node does not count toward the quorum"
+                                    : without_disk(node));
+        return HM_IO;
+    }
     if (node->phase == HM_PHASE_FENCED) {
         *conditions |= describe_fence(node, text, size);
         return HM_STALE;

@@ -12,6 +12,7 @@
 #include "core/node/member/joining/joining.h"
 #include "core/node/modules.h"
 #include "core/node/queries/health_text.h"
+#include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/node_permissions.h"
@@ -220,6 +221,9 @@ void hm_query_on_status_query(struct hm_node *node, const struct hm_request *req
     }
     for (size_t i = 0; i < node->config.counter_count; i++) {
         add_counter_fields(node, &node->config.counters[i]);
+    }
+    if (hm_data_hung_seconds(node)) {
+        add_field(node, HM_DISK_HUNG_FIELD, "%llu", (unsigned long long)hm_data_hung_seconds(node));
     }
     if (node->lite_leases.lease_count) {
         add_field(node, "lite.leases", "%zu of %zu lite clients", node->lite_leases.lease_count,

@@ -239,6 +239,18 @@ void hm_data_save_rejoin_address(struct hm_node *node, const struct hm_addr *to)
     persist_identity(node, &control, 1);
 }
 
+uint64_t hm_data_hung_seconds(const struct hm_node *node)
+{
+    constexpr hm_ms HUNG_MS = 30'000;
+    hm_ms waited_ms = node->disk_queue->waited_ms;
+    return waited_ms >= HUNG_MS ? waited_ms / 1000 : 0;
+}
+
+bool hm_data_disk_has_failed(const struct hm_node *node)
+{
+    return node->disk_failure != HM_OK || hm_data_hung_seconds(node) != 0;
+}
+
 bool hm_data_copy_is_in_flight(const struct hm_node *node)
 {
     return node->disk_queue->copy != 0;

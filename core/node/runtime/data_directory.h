@@ -27,6 +27,11 @@ uint64_t hm_data_last_write(const struct hm_node *node, const char *prefix);
 enum hm_status hm_data_write_status(const struct hm_node *node, uint64_t order);
 /* Handles the result of the disk batch with this number, and schedules a retry after a failure. */
 void hm_data_on_disk_done(struct hm_node *node, uint64_t number, enum hm_status status);
+/* Returns for how many seconds the disk has neither completed nor failed the current write, if the
+ * disk hangs. Returns 0 for a disk that works, or is merely slow. */
+uint64_t hm_data_hung_seconds(const struct hm_node *node);
+/* Returns true if writes fail or hang. */
+bool hm_data_disk_has_failed(const struct hm_node *node);
 /* Encode and decode a message followed by a CRC-32C checksum. For encoding, `out` must be empty.
  * Decoding returns false if the content is corrupt or is not a message of `kind`. */
 void hm_data_put_checked(struct hm_buf *out, const struct hm_message *message);

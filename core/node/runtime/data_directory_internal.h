@@ -21,6 +21,8 @@ struct hm_disk_queue {
     bool busy;           /* a batch is in flight */
     bool journal_is_out; /* that batch belongs to the journal; otherwise it is files[0] */
     hm_ms retry_at;      /* when to retry a failed write; HM_NEVER: no write has failed */
+    hm_ms check_at;      /* when to check again whether the batch is still in flight */
+    hm_ms waited_ms;     /* how long the batch has been in flight, without pauses of the process */
     /* Number of the concurrent snapshot batch in flight; 0: none. */
     uint64_t side;
     bool side_failed;    /* the last snapshot batch failed */

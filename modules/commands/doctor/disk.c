@@ -1,6 +1,7 @@
 /* Checks of the file system with the data directory: space, write access, and latency. */
 #include "core/base/disk_reserve.h"
 #include "core/io/os/directory_listing.h"
+#include "core/wire/node_conditions.h"
 #include "modules/commands/doctor/checks.h"
 
 #include <fcntl.h>
@@ -156,7 +157,15 @@ void hm_check_disk_writable(struct hm_doctor *doctor)
     char path[PATH_MAX];
     char mount[PATH_MAX];
     struct statvfs about;
-    if (find_path(doctor, path) && statvfs(path, &about) == 0 && about.f_flag & ST_RDONLY) {
+    uint64_t hung_s = hm_doctor_number(doctor, HM_DISK_HUNG_FIELD);
+    if (hung_s) {
+        hm_doctor_problem(doctor,
+                          "the disk that holds %s does not respond: a write has been unfinished "
+                          "for %llu seconds",
+                          (const char *)doctor->location.data.data, (unsigned long long)hung_s);
+        hm_doctor_fix(doctor, "dmesg | tail -n 30  # look for I/O errors, and check that the "
+                              "volume is attached and its file system is not frozen");
+    } else if (find_path(doctor, path) && statvfs(path, &about) == 0 && about.f_flag & ST_RDONLY) {
         find_mount(path, mount);
         hm_doctor_problem(
             doctor,
