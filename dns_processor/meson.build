@@ -78,6 +78,7 @@ dns_role_sources = files(
   'adapter/catalog_sync.c',
   'adapter/cluster_view.c',
   'adapter/consul_names.c',
+  'adapter/outdated_log.c',
   'adapter/record_synthesis.c',
   'adapter/role_records.c',
   'commands/commit_command.c',

@@ -125,7 +125,7 @@ LAYERS[DNS_ADAPTER] = LAYERS["dns_processor/role"] + ["dns_processor/role"]
 LAYERS["dns_processor/role"] += [DNS_ADAPTER]
 
 # Only what every DNS server needs may raise this limit. An optional feature belongs in modules/dns/.
-DNS_SERVER_LINES_MAX = 29400
+DNS_SERVER_LINES_MAX = 29550
 ADAPTER_README_LINES_MAX = 60
 
 # In these folders, a file calls only the layers that it may include, regardless of which header declares the function.

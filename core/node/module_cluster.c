@@ -4,7 +4,9 @@
 #include "core/node/catalog/instances.h"
 #include "core/node/catalog/module_hosts.h"
 #include "core/node/modules.h"
+#include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/node_struct.h"
+#include "core/private_api/log_state_calls.h"
 #include "core/state/sites/allowed_vhosts.h"
 
 #include <stddef.h>
@@ -106,6 +108,21 @@ bool hm_module_has_state(const struct hm_module_ctx *ctx)
 bool hm_module_role_is_vacant(const struct hm_module_ctx *ctx, const char *role)
 {
     return hm_module_has_state(ctx) && hm_members_count_role(&ctx->node->view->members, role) == 0;
+}
+
+struct hm_module_log_state hm_module_log_state(const struct hm_module_ctx *ctx)
+{
+    constexpr hm_ms OUTDATED_MS = 10'000;
+    const struct hm_node *node = ctx->node;
+    const struct hm_raft *raft = node->control.raft;
+    if (!node->is_control) {
+        return (struct hm_module_log_state){};
+    }
+    bool is_current =
+        raft && node->caught_up && node->now < hm_raft_caught_up_at(raft, node->now) + OUTDATED_MS;
+    return (struct hm_module_log_state){.exists = true,
+                                        .is_outdated = !is_current,
+                                        .has_failed_disk = raft && hm_data_disk_has_failed(node)};
 }
 
 uint64_t hm_module_state_as_of(const struct hm_module_ctx *ctx)

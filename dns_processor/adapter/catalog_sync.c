@@ -14,8 +14,6 @@
 
 #define COMPLETE_CHECK_MS     200  /* interval of checks until the catalog is complete */
 #define EMPTY_CATALOG_WAIT_MS 1000 /* an empty catalog is trusted after this time */
-/* TTL of answers from the state on disk (RFC 8767, section 4). */
-#define STALE_TTL_S 30u
 
 /* A new map under construction. Once filled, it replaces the active map. */
 struct map_rebuild {
@@ -201,8 +199,8 @@ static void rebuild_map(struct hm_dns *dns)
     }
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_zone_config *configs = hm_dns_zones_configs(&dns->zones, &arena);
+    dns->synthesis.max_ttl = follow->stale ? HM_DNS_STALE_TTL_S : 0;
     HM_DNS_CALL_SUBSYSTEMS(configure_zones, dns, configs)
-    dns->synthesis.max_ttl = follow->stale ? STALE_TTL_S : 0;
     hm_dns_synthesis_begin(&dns->synthesis, configs, dns->zones.count);
     struct hm_dns_map *map = dns->synthesis.build->map;
     hm_dns_map_number_zones(map, &dns->zone_numbers);

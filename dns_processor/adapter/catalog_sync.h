@@ -3,6 +3,9 @@
 
 #include "dns_processor/role/subsystems.h"
 
+/* The maximum TTL of answers that may be outdated (RFC 8767, section 4). */
+#define HM_DNS_STALE_TTL_S 30u
+
 /* Returns true if DNS answers reflect all changes. Blocks briefly for the writer, once per
  * change. */
 bool hm_dns_catalog_sync_serves(struct hm_dns *dns);

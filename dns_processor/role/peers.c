@@ -25,7 +25,7 @@ struct hm_dns_peers {
     size_t count;
 };
 
-static bool is_peer(const struct hm_dns *dns, const struct hm_module_member *member)
+bool hm_dns_is_peer(const struct hm_dns *dns, const struct hm_module_member *member)
 {
     struct hm_id self = hm_module_node_id(dns->ctx);
     return hm_module_member_has_role(member, HM_DNS_ROLE) && !hm_id_equal(&member->id, &self);
@@ -42,7 +42,7 @@ static const struct hm_module_member *query_next_peer(struct hm_dns *dns, size_t
     request.role = HM_DNS_ROLE;
     while ((member = hm_module_next_member(dns->ctx, cursor))) {
         request.node = member->id;
-        if (is_peer(dns, member) && hm_module_request(dns->ctx, &request, number) == HM_OK) {
+        if (hm_dns_is_peer(dns, member) && hm_module_request(dns->ctx, &request, number) == HM_OK) {
             return member;
         }
     }
@@ -52,7 +52,7 @@ static const struct hm_module_member *query_next_peer(struct hm_dns *dns, size_t
 bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_role_request *request)
 {
     const struct hm_module_member *requester = hm_module_find_member(dns->ctx, &request->from);
-    return requester && is_peer(dns, requester);
+    return requester && hm_dns_is_peer(dns, requester);
 }
 
 static bool has_infrastructure_role(const struct hm_module_member *member)

@@ -6,6 +6,7 @@
 
 struct hm_dns;
 
+bool hm_dns_is_peer(const struct hm_dns *dns, const struct hm_module_member *member);
 /* Returns true if a peer sent this request. Such a request must not be forwarded again. */
 bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_role_request *request);
 

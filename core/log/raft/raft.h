@@ -261,6 +261,9 @@ bool hm_raft_is_caught_up(const struct hm_raft *raft, const struct hm_id *learne
  * committed entries, as a follower or as the leader. A disk rollback can then have lost only
  * votes. */
 bool hm_raft_is_current(const struct hm_raft *raft);
+/* Returns the last time at which this node had every entry that its leader had committed, or 0 if
+ * that has not happened since its restore. Returns `now` for a sole voter. */
+hm_ms hm_raft_caught_up_at(const struct hm_raft *raft, hm_ms now);
 /* Declares that the restored log came from this process's memory, so it cannot have been rolled
  * back. */
 void hm_raft_note_current(struct hm_raft *raft);

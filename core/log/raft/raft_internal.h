@@ -101,6 +101,8 @@ struct hm_raft {
     bool failed;            /* a write to the disk failed */
     size_t unwritten_bytes; /* size of the entries accepted since the failure */
 
+    hm_ms caught_up_at; /* see hm_raft_caught_up_at */
+
     bool current; /* see hm_raft_is_current */
     /* This node has lost votes or acknowledged entries; see hm_raft_abstains. */
     bool has_lost_state;

@@ -6,6 +6,19 @@
  * quorum. */
 #define SILENT_ELECTIONS 8u
 
+/* The heartbeats during the transfer of a snapshot have the commit index 0. */
+static void note_caught_up(struct hm_raft *raft, uint64_t leader_commit)
+{
+    if (leader_commit != 0 && leader_commit <= raft->commit && !raft->installing) {
+        raft->caught_up_at = raft->now;
+    }
+}
+
+hm_ms hm_raft_caught_up_at(const struct hm_raft *raft, hm_ms now)
+{
+    return hm_raft_is_sole_voter(raft) ? now : raft->caught_up_at;
+}
+
 /* ---- the leader's side ---- */
 
 /* Tracks what one call of raft_replicate has sent. All its messages belong to one round, so
@@ -157,6 +170,7 @@ void raft_count_commit(struct hm_raft *raft)
         raft_commit_to(raft, index);
     }
     raft_note_commit(raft, raft->commit);
+    note_caught_up(raft, raft->commit);
     raft_reads_confirm(raft);
 }
 
@@ -452,6 +466,7 @@ enum hm_status raft_on_append(struct hm_raft *raft, const struct hm_peer *from,
         raft_commit_to(raft, commit);
     }
     raft_note_commit(raft, append->commit);
+    note_caught_up(raft, append->commit);
     raft_save_hard_state(raft);
     if (append->entries_count == 0 || raft->durable_index >= verified) {
         raft_answer(raft);
@@ -484,4 +499,5 @@ void raft_on_append_without_disk(struct hm_raft *raft, const struct hm_peer *fro
             HM_SUM(append->entries, append->entries_count, entry, sizeof *entry + entry->body.size);
         raft_commit_to(raft, last);
     }
+    note_caught_up(raft, append->commit);
 }

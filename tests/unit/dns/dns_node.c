@@ -170,6 +170,11 @@ bool hm_module_has_state(const struct hm_module_ctx *ctx)
     return ctx->view.state_position > 0;
 }
 
+struct hm_module_log_state hm_module_log_state(const struct hm_module_ctx *ctx)
+{
+    return ctx->log_state;
+}
+
 uint64_t hm_module_state_as_of(const struct hm_module_ctx *ctx)
 {
     (void)ctx;

@@ -7,6 +7,7 @@
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/runtime/module_internal.h"
+#include "core/private_api/log_state_calls.h"
 #include "dns_processor/settings/zone_settings.h"
 #include "tests/unit/dns/dns_fixture.h"
 
@@ -29,6 +30,7 @@ struct hm_module_ctx {
     struct hm_id id;
     hm_ms now;
     hm_ms wake;
+    struct hm_module_log_state log_state;
     struct hm_buf details;
     struct hm_buf logs;
     struct hm_buf write;      /* the pending write */

@@ -17,6 +17,7 @@ unit_tests += [
   ['dns_module', files('test_dns_module.c'), [dns_node]],
   ['dns_name', files('test_dns_name.c'), [dns, ldns]],
   ['dns_name_table', files('test_dns_name_table.c'), [dns]],
+  ['dns_outdated_log', files('test_dns_outdated_log.c'), [dns_node]],
   ['dns_packet', files('test_dns_packet.c'), [dns_fixture]],
   ['dns_pairs', files('test_dns_pairs.c'), [dns, ldns]],
   ['dns_private_names', files('test_dns_private_names.c'), [dns]],

@@ -10,6 +10,7 @@ unit_tests += [
   ['generations', files('test_generations.c'), [node_cluster]],
   ['listings', files('test_listings.c'), [node_cluster]],
   ['log_calls', files('test_log_calls.c'), [node_cluster]],
+  ['log_state', files('test_log_state.c'), [node_cluster]],
   ['module_node', files('test_module_node.c'), [modules]],
   ['node', files('test_node.c', 'test_announced_sites.c'), [node_cluster]],
   ['node_connectivity', files('test_node_connectivity.c'), [node_cluster]],
