@@ -257,6 +257,22 @@ static size_t count_suspects(struct hm_node *node, const struct hm_peer *subject
     return suspects;
 }
 
+static enum hm_status describe_failed_disk(const struct hm_node *node, char *text, size_t size)
+{
+    if (node->disk_failure != HM_OK) {
+        snprintf(text, size,
+                 "degraded: this node cannot write to its disk: %s; until writes succeed, %s",
+                 hm_status_text(node->disk_failure), without_disk(node));
+        return node->disk_failure;
+    }
+    snprintf(text, size,
+             "degraded: this node's disk has not completed a write for %llu seconds; until the "
+             "disk responds, %s",
+             (unsigned long long)hm_data_hung_seconds(node),
+             node->control.raft ? "the node does not count toward the quorum" : without_disk(node));
+    return HM_IO;
+}
+
 enum hm_status hm_health_describe(struct hm_node *node, char *text, size_t size,
                                   unsigned *conditions)
 {
@@ -265,20 +281,8 @@ enum hm_status hm_health_describe(struct hm_node *node, char *text, size_t size,
     size_t count = hm_partial_view_subjects(&node->slice, subjects);
     size_t suspects = count_suspects(node, subjects, count);
     *conditions = find_phase_condition(node);
-    if (node->disk_failure != HM_OK) {
-        snprintf(text, size,
-                 "degraded: this node cannot write to its disk: %s; until writes succeed, %s",
-                 hm_status_text(node->disk_failure), without_disk(node));
-        return node->disk_failure;
-    }
-    if (hm_data_hung_seconds(node)) {
-        snprintf(text, size,
-                 "degraded: this node's disk has not completed a write for %llu seconds; until the "
-                 "disk responds, %s",
-                 (unsigned long long)hm_data_hung_seconds(node),
-                 node->control.raft ? "the node does not count toward the quorum"
-                                    : without_disk(node));
-        return HM_IO;
+    if (hm_data_disk_has_failed(node)) {
+        return describe_failed_disk(node, text, size);
     }
     if (node->phase == HM_PHASE_FENCED) {
         *conditions |= describe_fence(node, text, size);
