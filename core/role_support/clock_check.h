@@ -25,6 +25,11 @@ struct hm_clock_check {
  * returns HM_CLOCK_UNKNOWN; `request_id` is nonzero until the reply arrives. */
 HM_MUST_USE enum hm_clock_state hm_clock_compare(struct hm_clock_check *clock,
                                                  struct hm_module_ctx *ctx);
+/* Makes the next hm_clock_compare query the other nodes. */
+static inline void hm_clock_expire(struct hm_clock_check *clock)
+{
+    clock->at = 0;
+}
 /* Call from the `role_reply` hook. Returns false if the reply belongs to another request. */
 bool hm_clock_answered(struct hm_clock_check *clock, struct hm_module_ctx *ctx, uint64_t request_id,
                        const struct hm_reply *reply);

@@ -11,6 +11,8 @@
 
 constexpr int CA_DAYS = 7305; /* 20 years */
 constexpr int SITE_DAYS = 90;
+constexpr int SITE_DAYS_MAX = 800; /* Apple's clients refuse more than 825 days */
+constexpr hm_ms DAY_MS = 86'400'000;
 constexpr int BACKDATED_DAYS = 1; /* for devices whose clock is behind */
 constexpr int SERIAL_BITS = 127;
 /* A common name has at most 64 characters (RFC 5280, appendix A.1). */
@@ -25,7 +27,7 @@ struct extension {
 struct profile {
     const char *organization;
     const char *common_name; /* nullptr: none */
-    int days;
+    hm_ms until;
     struct extension extensions[3]; /* besides those that all certificates have */
 };
 
@@ -51,11 +53,11 @@ static bool set_identity(X509 *certificate, const struct profile *profile, const
     return is_set;
 }
 
-static bool set_validity(X509 *certificate, int days, hm_ms now)
+static bool set_validity(X509 *certificate, hm_ms until, hm_ms now)
 {
     time_t now_s = (time_t)(now / 1000);
     return X509_time_adj_ex(X509_getm_notBefore(certificate), -BACKDATED_DAYS, 0, &now_s) &&
-           X509_time_adj_ex(X509_getm_notAfter(certificate), days, 0, &now_s);
+           ASN1_TIME_set(X509_getm_notAfter(certificate), (time_t)(until / 1000));
 }
 
 static bool add_extensions(X509 *certificate, const struct profile *profile, X509 *signer)
@@ -89,7 +91,7 @@ static bool create_certificate(const struct profile *profile, const struct hm_ce
     bool has_key = out->leaf && out->key && X509_set_version(out->leaf, X509_VERSION_3) &&
                    X509_set_pubkey(out->leaf, out->key);
     bool is_complete = has_key && set_identity(out->leaf, profile, signer->leaf) &&
-                       set_validity(out->leaf, profile->days, now) &&
+                       set_validity(out->leaf, profile->until, now) &&
                        add_extensions(out->leaf, profile, signer->leaf);
     bool is_signed = is_complete && X509_sign(out->leaf, signer->key, EVP_sha256()) > 0;
     ERR_clear_error();
@@ -131,7 +133,7 @@ bool hm_signing_create_ca(struct hm_bytes zone, hm_ms now, struct hm_buf *root,
     struct profile profile = {
         .organization = "Hivemind private CA",
         .common_name = name,
-        .days = CA_DAYS,
+        .until = now + CA_DAYS * DAY_MS,
         .extensions = {{NID_basic_constraints, "critical,CA:TRUE,pathlen:1"},
                        {NID_key_usage, "critical,keyCertSign,cRLSign"},
                        {NID_name_constraints, hm_buf_text(&constraints)}},
@@ -149,8 +151,13 @@ bool hm_signing_create_ca(struct hm_bytes zone, hm_ms now, struct hm_buf *root,
            append_pem(issuer_pair.leaf, nullptr, issuer_pair.key, issuer);
 }
 
+hm_ms hm_signing_choose_expiry(hm_ms now, hm_ms previous_until)
+{
+    return hm_max(now + SITE_DAYS * DAY_MS, hm_min(previous_until, now + SITE_DAYS_MAX * DAY_MS));
+}
+
 bool hm_signing_issue(const struct hm_certificate *issuer, struct hm_bytes site, hm_ms now,
-                      struct hm_buf *out)
+                      hm_ms previous_until, struct hm_buf *out)
 {
     if (!hm_name_is_vhost(site)) {
         return false;
@@ -160,7 +167,7 @@ bool hm_signing_issue(const struct hm_certificate *issuer, struct hm_bytes site,
     /* No common name, because the site's name may be too long for it. */
     const struct profile profile = {
         .organization = "Hivemind site",
-        .days = SITE_DAYS,
+        .until = hm_signing_choose_expiry(now, previous_until),
         .extensions = {{NID_basic_constraints, "critical,CA:FALSE"},
                        {NID_key_usage, "critical,digitalSignature"},
                        {NID_subject_alt_name, hm_buf_text(&names)}},

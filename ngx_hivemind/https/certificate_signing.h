@@ -13,11 +13,15 @@ constexpr size_t HM_FINGERPRINT_TEXT_BYTES = 96;
  * not a domain name, or OpenSSL fails; the buffers must then be discarded. */
 [[nodiscard]] bool hm_signing_create_ca(struct hm_bytes zone, hm_ms now, struct hm_buf *root,
                                         struct hm_buf *issuer);
-/* Appends a certificate for `site` that is valid for 90 days, the issuer's certificate, and the
+/* Returns the expiry of a site's next certificate: in 90 days, or `previous_until` (0: none) if
+ * that is later, but at most in 800 days. The clock may be behind, and the new certificate must
+ * then still be valid for the clients. */
+hm_ms hm_signing_choose_expiry(hm_ms now, hm_ms previous_until);
+/* Appends a certificate for `site` with that expiry, the issuer's certificate, and the
  * site's new key, as PEM text. Returns false if `site` is not a valid virtual host, or OpenSSL
  * fails; `out` must then be discarded. */
 [[nodiscard]] bool hm_signing_issue(const struct hm_certificate *issuer, struct hm_bytes site,
-                                    hm_ms now, struct hm_buf *out);
+                                    hm_ms now, hm_ms previous_until, struct hm_buf *out);
 /* Formats the SHA-256 fingerprint of the first certificate in `pem`. `out` is empty if there is no
  * certificate. */
 void hm_signing_format_fingerprint(struct hm_bytes pem, char out[HM_FINGERPRINT_TEXT_BYTES]);

@@ -59,7 +59,16 @@ static bool describe_state(const struct hm_https *https, struct hm_bytes site,
         return true;
     }
     hm_ms left = details->until_ms > now ? details->until_ms - now : 0;
-    bool is_near = hm_expiry_is_near(details, now);
+    struct hm_private_ca ca;
+    bool is_private = hm_private_ca_find_issuer(https, site, &ca);
+    if (is_private && details->from_ms > now) {
+        hm_buf_printf(state, "not valid before %.10s: check the clock first",
+                      HM_TIME_TEXT(details->from_ms));
+        return false;
+    }
+    /* After a wrong clock, a private CA's certificate lasts longer, but is not renewed earlier. */
+    bool is_near =
+        is_private ? hm_expiry_is_imminent(details, now) : hm_expiry_is_near(details, now);
     bool has_successor = is_near && find_wildcard_expiry(https, site) > details->until_ms;
     bool ends = left == 0 || (is_near && !has_successor);
     if (left == 0) {
@@ -233,7 +242,8 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
         bool is_healthy = read && describe_state(https, site, &details, &state);
         struct problem_codes codes = {
             .is_unreadable = !read,
-            .is_only_expiring = read && https->uses_certificates && details.until_ms > hm_wall_ms(),
+            .is_only_expiring = read && https->uses_certificates &&
+                                details.from_ms <= hm_wall_ms() && details.until_ms > hm_wall_ms(),
             .is_overdue = read && is_overdue(https, site, &own),
         };
         if (hm_https_is_exposed(https, site)) {

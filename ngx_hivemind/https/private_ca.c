@@ -103,6 +103,15 @@ bool hm_private_ca_is_readable(const struct hm_https *https, const struct hm_pri
     return hm_https_open(https, ca->sealed, &text);
 }
 
+hm_ms hm_private_ca_read_start(const struct hm_private_ca *ca)
+{
+    struct hm_certificate_details details = {};
+    if (ca->root.size) {
+        hm_certificate_details(ca->root, &details);
+    }
+    return details.from_ms;
+}
+
 void hm_private_ca_publish_roots(const struct hm_https *https)
 {
     HM_LOCAL(hm_buf, roots);

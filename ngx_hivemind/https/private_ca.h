@@ -44,6 +44,9 @@ struct hm_private_ca {
 [[nodiscard]] bool hm_private_ca_is_readable(const struct hm_https *https,
                                              const struct hm_private_ca *ca);
 
+/* Returns the Unix time from which the root and the issuer are valid. */
+hm_ms hm_private_ca_read_start(const struct hm_private_ca *ca);
+
 /* Builds the change that stores a CA in `arena`. Uses `zone`, `root`, `sealed` and `is_exposed`. */
 struct hm_module_change hm_private_ca_store(const struct hm_private_ca *ca, struct hm_arena *arena);
 

@@ -73,9 +73,10 @@ static json_t *describe_ca(const struct hm_https *https, const struct hm_private
     }
     bool is_enabled = hm_private_ca_is_selected(hm_https_find(https, HM_HTTPS_ON, ca->zone));
     bool redirects = is_enabled && hm_https_find(https, HM_HTTPS_TRUSTED, ca->zone);
-    return json_pack("{s:o?, s:o?, s:s, s:s, s:I, s:b, s:b, s:b, s:b, s:b}", "zone",
+    return json_pack("{s:o?, s:o?, s:s, s:s, s:I, s:I, s:b, s:b, s:b, s:b, s:b}", "zone",
                      make_text(ca->zone), "certificate", make_text(ca->root), "fingerprint",
-                     fingerprint, "url", hm_buf_text(&url), "ends",
+                     fingerprint, "url", hm_buf_text(&url), "begins",
+                     (json_int_t)(details.from_ms / 1000), "ends",
                      (json_int_t)(details.until_ms / 1000), "enabled", is_enabled, "redirect",
                      redirects, "readable", hm_private_ca_is_readable(https, ca), "exposed",
                      ca->is_exposed, "in_backup", has_control_node_with_nginx(https));

@@ -24,6 +24,7 @@ struct batch {
     struct hm_bytes sites[BATCH_SITES_MAX];
     size_t count;
     hm_ms next_due_at; /* Unix time at which another site is due */
+    bool doubts_clock; /* one of the certificates suggests that a clock is or was wrong */
 };
 
 /* ---- which sites are due ---- */
@@ -48,6 +49,9 @@ const char *hm_private_orders_find_obstacle(const struct hm_https *https, struct
     if (!hm_private_ca_is_readable(https, &ca)) {
         return "not issued: this nginx node cannot decrypt the key of the private CA";
     }
+    if (hm_private_ca_read_start(&ca) > hm_wall_ms()) {
+        return "not issued: the root of the private CA is not valid yet. Check the clock first";
+    }
     return hm_https_has_room(https, 1) ? nullptr : HM_HTTPS_FULL;
 }
 
@@ -66,6 +70,47 @@ struct hm_bytes hm_private_orders_find_served(const struct hm_https *https, stru
     return hm_arena_copy(arena, hm_buf_view(&wildcard));
 }
 
+/* Returns the expiry of the site's own certificate, or 0 unless `ca` has issued that certificate.
+ */
+static hm_ms find_expiry(const struct hm_https *https, struct hm_bytes site,
+                         const struct hm_private_ca *ca)
+{
+    struct hm_private_ca issuer;
+    struct hm_issuer_record record;
+    bool is_current = hm_private_ca_find_issuer(https, site, &issuer) && issuer.hash == ca->hash &&
+                      hm_issuer_record_read(hm_https_find(https, HM_HTTPS_ISSUER, site), &record);
+    return is_current ? record.until_ms : 0;
+}
+
+static bool would_shorten(hm_ms until)
+{
+    return hm_signing_choose_expiry(hm_wall_ms(), until) < until;
+}
+
+/* `until` is the expiry of a certificate that is due, or 0. */
+static bool suggests_wrong_clock(hm_ms until)
+{
+    bool is_late = until + 2 * SEARCH_MS < hm_wall_ms() + RENEWAL_MARGIN_MS;
+    return until && (is_late || would_shorten(until));
+}
+
+/* Returns true if the certificate `sealed`, whose copy in the table is `served`, is not valid yet,
+ * and this node may replace the certificate. */
+static bool must_replace_early(const struct hm_https *https, struct hm_bytes served,
+                               struct hm_bytes sealed)
+{
+    struct hm_certificate_details details;
+    hm_ms now = hm_wall_ms();
+    hm_certificate_details(served, &details);
+    /* The table is faster to read, but is outdated if it is full. */
+    if (details.from_ms <= now || !hm_https_read_sealed(https, sealed, &details) ||
+        details.from_ms <= now) {
+        return false;
+    }
+    /* A node whose clock is ahead would renew a shortened certificate, and so on in turn. */
+    return !would_shorten(details.until_ms) || https->clock.verdict == HM_CLOCK_AGREES;
+}
+
 /* Returns the Unix time at which the site needs a certificate from `ca`, or 0 for immediately. */
 static hm_ms find_due_time(const struct hm_https *https, struct hm_bytes site,
                            const struct hm_module_record *authority, const struct hm_private_ca *ca)
@@ -82,17 +127,18 @@ static hm_ms find_due_time(const struct hm_https *https, struct hm_bytes site,
         hm_ms until = hm_certificate_choose(https->writer->table, site, &text);
         return until - hm_min(until, HM_UPLOADED_MARGIN_MS);
     }
-    struct hm_private_ca issuer;
-    bool is_current = hm_private_ca_find_issuer(https, site, &issuer) && issuer.hash == ca->hash;
-    if (!is_current || !order || hm_https_is_exposed(https, site)) {
+    if (find_expiry(https, site, ca) == 0 || !order || hm_https_is_exposed(https, site)) {
         return 0;
     }
     bool is_readable =
         hm_certificate_find(https->writer->table, HM_ROUTE_CERTIFICATE, site, &text) ||
         hm_https_open(https, certificate->value, &text);
+    if (!is_readable || must_replace_early(https, hm_buf_view(&text), certificate->value)) {
+        return 0;
+    }
     HM_LOCAL(hm_buf, last_error);
     unsigned attempt_count;
-    return is_readable ? hm_orders_read(order->value, &attempt_count, &last_error) : 0;
+    return hm_orders_read(order->value, &attempt_count, &last_error);
 }
 
 /* Adds the due sites of batch->authority. */
@@ -121,16 +167,18 @@ static void collect_sites(const struct hm_https *https, struct batch *batch)
             new_count++;
         }
         batch->sites[batch->count++] = site;
+        batch->doubts_clock |= suggests_wrong_clock(find_expiry(https, site, &batch->ca));
     }
 }
 
-/* Finds the first readable CA that has due sites, and appends its decrypted issuer. */
+/* Finds the first valid and readable CA that has due sites, and appends its decrypted issuer. */
 static struct batch choose_batch(const struct hm_https *https, struct hm_buf *issuer)
 {
     struct batch batch = {.next_due_at = HM_NEVER};
     for (size_t cursor = 0; hm_private_ca_next(https, &cursor, &batch.ca);) {
         batch.authority = hm_https_find(https, HM_HTTPS_ON, batch.ca.zone);
-        if (hm_private_ca_is_selected(batch.authority)) {
+        if (hm_private_ca_is_selected(batch.authority) &&
+            hm_private_ca_read_start(&batch.ca) <= hm_wall_ms()) {
             collect_sites(https, &batch);
         }
         if (batch.count && hm_https_open(https, batch.ca.sealed, issuer)) {
@@ -160,7 +208,7 @@ static bool add_site(const struct hm_https *https, const struct hm_private_ca *c
     HM_LOCAL(hm_buf, sealed);
     HM_LOCAL(hm_buf, renewal);
     struct hm_certificate_details details;
-    if (!hm_signing_issue(issuer, site, hm_wall_ms(), &text)) {
+    if (!hm_signing_issue(issuer, site, hm_wall_ms(), find_expiry(https, site, ca), &text)) {
         return false;
     }
     hm_ms until = hm_certificate_details(hm_buf_view(&text), &details);
@@ -230,6 +278,10 @@ void hm_private_orders_tick(struct hm_https *https)
     orders->search_at = now + hm_min(hm_max(batch.next_due_at, wall_ms) - wall_ms, SEARCH_MS);
     if (batch.count) {
         orders->write = sign_batch(https, &batch, hm_buf_view(&issuer));
+    }
+    /* With an outdated majority, this node could keep replacing the certificates of the others. */
+    if (orders->write && batch.doubts_clock) {
+        hm_clock_expire(&https->clock);
     }
     if (orders->write) {
         orders->search_at = now + WRITE_MS; /* a change of the records starts a search earlier */

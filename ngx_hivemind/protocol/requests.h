@@ -32,7 +32,7 @@ enum hm_nginx_request {
     /* Since release 3.0. Returns a JSON list of the private CAs, with `zone`, the root's
      * `certificate` and `fingerprint`, its `url` (empty: the zone has no site), its expiry `ends`
      * in Unix seconds, and the booleans `enabled`, `redirect`, `readable`, `exposed` and
-     * `in_backup`. */
+     * `in_backup`. Since release 3.1, `begins` is the start of the root's validity. */
     HM_NGINX_REQUEST_ROOTS = 570,
     /* These requests need the privilege to change shared data: */
     /* Body as for PRIVATE_ON. Returns a JSON object with two lists of the zone's sites: `replaced`,

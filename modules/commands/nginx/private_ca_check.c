@@ -46,6 +46,16 @@ static void check_root(struct hm_doctor *doctor, const json_t *root, const char 
                        " from an nginx machine",
                        zone);
     }
+    json_int_t begins_s = json_integer_value(json_object_get(root, "begins"));
+    if (begins_s > (json_int_t)(hm_wall_ms() / 1000)) {
+        hm_doctor_problem(doctor,
+                          "the root of the private CA of %s is not valid before %.10s, so no "
+                          "certificate is issued or renewed",
+                          zone, HM_TIME_TEXT(1000 * (uint64_t)begins_s));
+        hm_doctor_fix(doctor, "date  # check the clock first");
+        hm_doctor_fix(doctor,
+                      "hivemind help private-ca  # if the clock is correct, replace the root");
+    }
     if (ends_s < (json_int_t)(hm_wall_ms() / 1000) + EXPIRY_MARGIN_S) {
         hm_doctor_problem(doctor, "the root of the private CA of %s is valid only until %.10s",
                           zone, HM_TIME_TEXT(1000 * (uint64_t)ends_s));

@@ -4,6 +4,7 @@
 #include "modules/commands/nginx/https_requests.h"
 
 #include <hivemind/json.h>
+#include <hivemind/system.h>
 
 #include <string.h>
 #include <strings.h>
@@ -87,6 +88,10 @@ static void print_next_steps(struct hm_cli *cli, const json_t *root)
     if (json_is_true(json_object_get(root, "exposed"))) {
         hm_cli_print(cli, "Warning: a revoked machine has the key of this CA. Before you install "
                           "the root, see `hivemind help private-ca`.");
+    }
+    if (json_integer_value(json_object_get(root, "begins")) > (json_int_t)(hm_wall_ms() / 1000)) {
+        hm_cli_print(cli, "Warning: the root is not valid yet. Check the clock first, and then see "
+                          "`hivemind help private-ca`.");
     }
     if (*url) {
         hm_cli_print(cli, "On each device, install %s", url);

@@ -23,7 +23,7 @@ static int verify(const char *name, int purpose, time_t offset_s)
     assert_true(hm_signing_create_ca(hm_bytes_of_text("home.arpa"), NOW, &root_text, &issuer_text));
     assert_null(strstr(hm_buf_text(&root_text), "PRIVATE KEY"));
     assert_int_equal(hm_certificate_read(hm_buf_view(&issuer_text), &issuer, &why), HM_OK);
-    assert_true(hm_signing_issue(&issuer, hm_bytes_of_text(name), NOW, &site_text));
+    assert_true(hm_signing_issue(&issuer, hm_bytes_of_text(name), NOW, 0, &site_text));
     assert_int_equal(hm_certificate_read(hm_buf_view(&site_text), &site, &why), HM_OK);
 
     BIO *input = BIO_new_mem_buf(root_text.data, (int)root_text.size);
@@ -77,6 +77,15 @@ TEST(a_certificate_is_valid_from_the_day_before_for_90_days)
     assert_int_equal(verify("web.home.arpa", X509_PURPOSE_SSL_SERVER, 90 * DAY_S - 1), X509_V_OK);
     assert_int_equal(verify("web.home.arpa", X509_PURPOSE_SSL_SERVER, 90 * DAY_S + 1),
                      X509_V_ERR_CERT_HAS_EXPIRED);
+}
+
+TEST(a_later_expiry_is_kept_up_to_800_days_ahead)
+{
+    constexpr hm_ms day = 1000 * DAY_S;
+    assert_int_equal(hm_signing_choose_expiry(NOW, 0), NOW + 90 * day);
+    assert_int_equal(hm_signing_choose_expiry(NOW, NOW + 31 * day), NOW + 90 * day);
+    assert_int_equal(hm_signing_choose_expiry(NOW, NOW + 490 * day), NOW + 490 * day);
+    assert_int_equal(hm_signing_choose_expiry(NOW, NOW + 3000 * day), NOW + 800 * day);
 }
 
 TEST(a_zone_cannot_add_a_constraint)
