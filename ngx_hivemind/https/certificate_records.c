@@ -77,6 +77,15 @@ const struct hm_module_record *hm_https_next(const struct hm_https *https, const
     return record;
 }
 
+struct hm_module_condition hm_https_require_unchanged(const struct hm_https *https,
+                                                      const char *kind, struct hm_bytes name,
+                                                      struct hm_arena *arena)
+{
+    struct hm_module_change change = hm_https_change(kind, name, (struct hm_bytes){}, arena);
+    const struct hm_module_record *record = hm_https_find(https, kind, name);
+    return (struct hm_module_condition){change.scope, change.key, record ? record->index : 0};
+}
+
 uint64_t hm_https_write_if_same(const struct hm_https *https, struct hm_bytes key,
                                 struct hm_module_change *changes, size_t count)
 {

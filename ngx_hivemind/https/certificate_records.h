@@ -84,6 +84,10 @@ const struct hm_module_record *hm_https_next(const struct hm_https *https, const
 /* Builds a record change in `arena`. An empty value deletes the record. */
 struct hm_module_change hm_https_change(const char *kind, struct hm_bytes name,
                                         struct hm_bytes value, struct hm_arena *arena);
+/* Builds, in `arena`, the condition that a record is unchanged or still absent. */
+struct hm_module_condition hm_https_require_unchanged(const struct hm_https *https,
+                                                      const char *kind, struct hm_bytes name,
+                                                      struct hm_arena *arena);
 /* Writes the changes, provided that the record `key` is unchanged. Returns the write id. */
 uint64_t hm_https_write_if_same(const struct hm_https *https, struct hm_bytes key,
                                 struct hm_module_change *changes, size_t count);

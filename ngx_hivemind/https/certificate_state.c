@@ -26,7 +26,10 @@ static bool is_announced(const struct hm_https *https, struct hm_bytes site)
  * uploaded certificate can be in use without a service, for example on a mail server. */
 static bool is_retired(const struct hm_https *https, struct hm_bytes site)
 {
-    return hm_https_find(https, HM_HTTPS_ORDER, site) && !is_announced(https, site) &&
+    /* A private CA signs the names of a deleted wildcard site separately. */
+    bool may_serve =
+        is_announced(https, site) && !hm_private_ca_is_selected(hm_orders_authority(https, site));
+    return hm_https_find(https, HM_HTTPS_ORDER, site) && !may_serve &&
            !hm_orders_is_wanted(https, site);
 }
 

@@ -4,8 +4,10 @@
 #include "ngx_hivemind/https/certificate_signing.h"
 #include "ngx_hivemind/https/issuer_record.h"
 #include "ngx_hivemind/https/private_ca.h"
+#include "ngx_hivemind/https/private_eviction.h"
 #include "ngx_hivemind/https/site_names.h"
 
+#include <hivemind/records.h>
 #include <hivemind/system.h>
 
 /* The certificates in one write. Signing them blocks the node for about 20 ms. */
@@ -33,6 +35,21 @@ struct batch {
 static bool is_zone_wildcard(const struct hm_private_ca *ca, struct hm_bytes site)
 {
     return hm_is_wildcard(site) && hm_bytes_equal(hm_parent_domain(site), ca->zone);
+}
+
+/* Returns true if a name without a certificate is left to a wildcard site of the same CA. */
+static bool is_left_to_wildcard(const struct hm_https *https, const struct batch *batch,
+                                struct hm_bytes site)
+{
+    if (hm_is_wildcard(site) || hm_https_find(https, HM_HTTPS_SITE, site)) {
+        return false;
+    }
+    HM_LOCAL(hm_buf, text);
+    hm_buf_printf(&text, "*.%.*s", HM_TEXT(hm_parent_domain(site)));
+    const struct hm_bytes wildcard = hm_buf_view(&text);
+    return hm_role_record(https->ctx, HM_SCOPE_VHOSTS, wildcard) &&
+           hm_orders_authority(https, wildcard) == batch->authority &&
+           !is_zone_wildcard(&batch->ca, wildcard);
 }
 
 const char *hm_private_orders_find_obstacle(const struct hm_https *https, struct hm_bytes site)
@@ -154,6 +171,9 @@ static void collect_sites(const struct hm_https *https, struct batch *batch)
             is_zone_wildcard(&batch->ca, site) || hm_orders_is_covered(https, site)) {
             continue;
         }
+        if (is_left_to_wildcard(https, batch, site)) {
+            continue;
+        }
         hm_ms due_at = find_due_time(https, site, batch->authority, &batch->ca);
         if (due_at > hm_wall_ms()) {
             batch->next_due_at = hm_min(batch->next_due_at, due_at);
@@ -191,14 +211,6 @@ static struct batch choose_batch(const struct hm_https *https, struct hm_buf *is
 
 /* ---- signing ---- */
 
-static struct hm_module_condition require_unchanged(const struct hm_https *https, const char *kind,
-                                                    struct hm_bytes name, struct hm_arena *arena)
-{
-    struct hm_module_change change = hm_https_change(kind, name, (struct hm_bytes){}, arena);
-    const struct hm_module_record *record = hm_https_find(https, kind, name);
-    return (struct hm_module_condition){change.scope, change.key, record ? record->index : 0};
-}
-
 /* Signs the site's certificate, and adds its changes and its condition to `write`. */
 static bool add_site(const struct hm_https *https, const struct hm_private_ca *ca,
                      const struct hm_certificate *issuer, struct hm_bytes site,
@@ -225,7 +237,7 @@ static bool add_site(const struct hm_https *https, const struct hm_private_ca *c
         write->changes[write->changes_count++] = *change;
     }
     write->conditions[write->conditions_count++] =
-        require_unchanged(https, HM_HTTPS_SITE, site, arena);
+        hm_https_require_unchanged(https, HM_HTTPS_SITE, site, arena);
     return true;
 }
 
@@ -239,9 +251,9 @@ static uint64_t sign_batch(const struct hm_https *https, const struct batch *bat
     HM_LOCAL(hm_certificate, issuer);
     struct hm_module_change changes[CHANGES_PER_SITE * BATCH_SITES_MAX];
     struct hm_module_condition conditions[shared_count + BATCH_SITES_MAX] = {
-        require_unchanged(https, HM_HTTPS_CA, batch->ca.zone, &arena),
-        require_unchanged(https, HM_HTTPS_ON, batch->ca.zone, &arena),
-        require_unchanged(https, HM_SHARED_SECRET_RECORD, hm_bytes_of_text(""), &arena),
+        hm_https_require_unchanged(https, HM_HTTPS_CA, batch->ca.zone, &arena),
+        hm_https_require_unchanged(https, HM_HTTPS_ON, batch->ca.zone, &arena),
+        hm_https_require_unchanged(https, HM_SHARED_SECRET_RECORD, hm_bytes_of_text(""), &arena),
         hm_shared_secret_unexposed(&https->secret)};
     struct hm_module_write write = {conditions, shared_count, changes, 0};
     bool is_signed = hm_certificate_read(issuer_text, &issuer, &why) == HM_OK;
@@ -278,6 +290,8 @@ void hm_private_orders_tick(struct hm_https *https)
     orders->search_at = now + hm_min(hm_max(batch.next_due_at, wall_ms) - wall_ms, SEARCH_MS);
     if (batch.count) {
         orders->write = sign_batch(https, &batch, hm_buf_view(&issuer));
+    } else if (!hm_https_has_room(https, 1)) {
+        orders->write = hm_private_eviction_write(https, now + WRITE_MS);
     }
     /* With an outdated majority, this node could keep replacing the certificates of the others. */
     if (orders->write && batch.doubts_clock) {

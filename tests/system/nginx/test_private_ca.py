@@ -4,18 +4,21 @@ import concurrent.futures
 import contextlib
 import hashlib
 import http.client
+import itertools
 import json
 import shutil
 import signal
 import socket
 import ssl
+import time
 
 import pytest
 
 import nginx_https
 from cluster import free_ports, hivemind, until
 from nginx import start_backend
-from nginx_acme import add_nginx, https
+from nginx_acme import DAY, add_nginx, https
+from paths import CLOCK_LIBRARY
 from secure import Secure, run_ok
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
@@ -29,10 +32,11 @@ class Lab:
     def __init__(self, cluster, stack):
         cluster.dir.chmod(0o755)  # for the users of nginx
         self.cluster, self.stack, self.port = cluster, stack, start_backend()
+        self.numbers = itertools.count()
 
     def start(self, *names):
         self.control = self.cluster.found("control, host, dns")
-        self.control.file.write_text(self.control.text.replace("zones:", "vhosts_allow: [home.arpa, '*.a.home.arpa', '*.apps.a.home.arpa'], zones:"))
+        self.control.file.write_text(self.control.text.replace("zones:", "vhosts_allow: [home.arpa, '*.a.home.arpa', '*.apps.a.home.arpa', '*.dev.home.arpa'], zones:"))
         self.control.process.send_signal(signal.SIGHUP)
         return [self.add_nginx(name) for name in names]
 
@@ -40,6 +44,27 @@ class Lab:
         nginx = add_nginx(self.cluster, self.stack, name, more)
         until(f"{name} has the records", lambda: run(nginx, "list").returncode == 0)
         return nginx
+
+    def add_nginx_with_clock(self, name):
+        """The clock of this nginx follows set_clock()."""
+        nginx = self.add_nginx(name)
+        nginx.stop()
+        (nginx.dir / "conf").write_text("env HIVEMIND_CLOCK;\n" + (nginx.dir / "conf").read_text())
+        nginx.inside = ["env", f"LD_PRELOAD={CLOCK_LIBRARY}", f"HIVEMIND_CLOCK={self.cluster.dir / 'clock'}"]
+        nginx.start()
+        until(f"{name} has the records again", lambda: run(nginx, "list").returncode == 0)
+        return nginx
+
+    def set_clock(self, days):
+        (self.cluster.dir / "new-clock").write_text(str(days * DAY))
+        (self.cluster.dir / "new-clock").replace(self.cluster.dir / "clock")
+        self.add_site()
+
+    def add_site(self):
+        """Returns a new site in home.arpa, which also makes each nginx search for due certificates."""
+        site = f"site-{next(self.numbers)}.home.arpa"
+        self.announce("further", site)
+        return site
 
     def announce(self, service, *sites):
         run_ok(self.control, "announce", service, str(self.port), *(word for site in sites for word in ("--vhost", site)))
@@ -101,6 +126,10 @@ def fetch(nginx, site, path="/"):
 
 def list_sites(nginx, zone):
     return {one["site"]: one for one in run_json(nginx, "list") if one["site"].endswith(zone)}
+
+
+def count_days_left(nginx, site):
+    return round((list_sites(nginx, site).get(site, {}).get("ends", 0) - time.time()) / DAY)
 
 
 def test_concurrent_commands_create_one_root_that_covers_every_site(shared):
@@ -201,6 +230,90 @@ def test_bad_arguments_are_refused(shared):
     ):
         result = run(nginx, *words.split())
         assert result.returncode == 2 and advice in result.stderr, result
+
+
+def test_a_wrong_clock_breaks_no_site_for_longer_than_it_is_wrong(lab):
+    lab.start()
+    nginx, site = lab.add_nginx_with_clock("n1"), "web.home.arpa"
+    lab.announce("web", site)
+    lab.set_clock(-300)
+    root = enable(nginx, "home.arpa")
+    until("the site has a certificate", lambda: count_days_left(nginx, site) == -210)
+    lab.set_clock(0)
+    serial = until("the certificate is renewed", lambda: read_serial(nginx, site, root))
+
+    lab.set_clock(-400)
+    waiting = lab.add_site()
+    until("the root is reported", lambda: "root of the private CA is not valid yet" in list_sites(nginx, waiting).get(waiting, {}).get("state", ""))
+    entry = list_sites(nginx, site)[site]
+    assert "check the clock first" in entry["state"] and not entry["details"]["overdue"], entry
+    assert read_serial(nginx, site, root) == serial, "nothing is signed before the root is valid"
+
+    lab.set_clock(-200)
+    until("clients accept the replacement", lambda: read_serial(nginx, site, root) not in (None, serial))
+    assert count_days_left(nginx, site) == 90
+    lab.set_clock(50)
+    assert list_sites(nginx, site)[site]["state"] == "served", "a long lifetime causes no early report"
+
+    lab.set_clock(400)
+    until("the certificate lies in the future", lambda: count_days_left(nginx, site) == 490)
+    enable(nginx, "future.home.arpa")
+    lab.set_clock(0)
+    until("the certificate is valid again", lambda: read_serial(nginx, site, root))
+    assert count_days_left(nginx, site) == 490
+    assert "the root of the private CA of future.home.arpa is not valid before" in lab.diagnose()
+
+
+def test_machines_with_different_clocks_do_not_sign_in_turn(lab):
+    """Two nodes have each clock, so that neither clock has a majority."""
+    correct, = lab.start("correct")
+    ahead = [lab.add_nginx_with_clock(name) for name in ("ahead-1", "ahead-2")]
+    site = "web.home.arpa"
+    lab.announce("web", site)
+    root = enable(correct, "home.arpa")
+    until("the site has a certificate", lambda: read_serial(correct, site, root))
+
+    def assert_settled(days):
+        """Each new site needs the signature of the clock that is ahead, and takes a search of every nginx."""
+        before = https(correct, "export", site)
+        for _ in range(2):
+            new = lab.add_site()
+            until("the new site has its last certificate", lambda: count_days_left(correct, new) == days)
+            assert https(correct, "export", site) == before and "BEGIN CERTIFICATE" in before
+
+    lab.set_clock(400)
+    until("the certificate suits both clocks", lambda: count_days_left(correct, site) == 490 and read_serial(correct, site, root))
+    assert_settled(490)
+    lab.set_clock(1000)
+    until("no certificate suits both clocks", lambda: count_days_left(correct, site) == 1090)
+    assert_settled(1090)
+    lab.set_clock(0)
+    until("the certificate is valid again", lambda: all(read_serial(nginx, site, root) for nginx in ahead))
+    assert count_days_left(correct, site) == 800
+
+
+def test_previews_share_a_wildcard_and_unused_certificates_make_room(lab):
+    nginx, = lab.start("n1")
+    root = enable(nginx, "home.arpa")
+    until("the wildcard is allowed", lambda: lab.control.cli("announce", "wild", lab.port, "--vhost", "*.dev.home.arpa").returncode == 0)
+    lab.announce("preview", "one.dev.home.arpa", "deep.er.dev.home.arpa")
+    until("the previews have certificates", lambda: all(read_serial(nginx, f"{name}.dev.home.arpa", root) for name in ("one", "deep.er")))
+    assert set(list_sites(nginx, "home.arpa")) == {"*.dev.home.arpa", "deep.er.dev.home.arpa"}
+
+    other = nginx_https.Authority(lab.cluster.dir / "other")
+    uploads = ["upload.home.arpa", *(f"{n}.f" for n in range(995))]
+    for first in range(0, len(uploads), 200):
+        assert run(nginx, "add", other.make(f"from-{first}", *uploads[first:first + 200])).returncode == 0
+    lab.announce("ended", "a.home.arpa", "b.home.arpa")
+    until("the limit is reached", lambda: len(run_json(nginx, "list")) == 1000 and read_serial(nginx, "b.home.arpa", root))
+    run_ok(lab.control, "withdraw", "wild")
+    until("the wildcard site has ended", lambda: list_sites(nginx, "home.arpa")["*.dev.home.arpa"]["state"].startswith("unused"))
+    assert read_serial(nginx, "one.dev.home.arpa", root), "the wildcard certificate stays while a site needs it"
+
+    lab.announce("ended", "new.home.arpa")
+    wanted = {"one.dev.home.arpa", "new.home.arpa", "deep.er.dev.home.arpa", *uploads}
+    until("only the used certificates and the uploads remain", lambda: {one["site"] for one in run_json(nginx, "list") if one["ends"]} == wanted)
+    assert all(read_serial(nginx, f"{name}.home.arpa", root) for name in ("one.dev", "new"))
 
 
 def test_doctor_asks_for_a_copy_if_no_control_node_runs_nginx(lab):
