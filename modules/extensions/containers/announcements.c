@@ -113,6 +113,8 @@ static bool announce_service(const struct target *target, const struct hm_contai
         } else if (own->crash == HM_CRASH_NONE) {
             own->crash = HM_CRASH_OPEN;
         }
+        snprintf(own->exit_report, sizeof own->exit_report, "%.*s",
+                 (int)sizeof own->exit_report - 1, has_crashed ? text : "");
     }
     return own;
 }

@@ -363,7 +363,10 @@ static enum hm_health find_fault(const struct hm_container *container,
     const json_t *last = json_array_get(log, json_array_size(log) - 1);
     const char *status = hm_json_text_at(health, "Status");
     if (container->process < 0) {
-        hm_buf_append_text(why, "the container has stopped");
+        /* Until the removal, the report of a stop request may still arrive. */
+        bool is_certain_crash = container->is_removed && !container->may_miss_stop &&
+                                hm_container_has_crashed(container);
+        hm_buf_printf(why, "the container has %s", is_certain_crash ? "crashed" : "stopped");
         if (container->pid == 0 || container->exit_code) {
             hm_buf_printf(why, " with exit code %d", container->exit_code);
         }
@@ -466,6 +469,7 @@ bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
         hm_close(container->process);
         container->process = -1;
     }
+    container->is_sent_as_crashed = container->process < 0 && hm_container_has_crashed(container);
     HM_EACH(container->labels, container->labels_count, label) {
         const struct hm_announce *announce = &label->announce;
         struct hm_container_service *item = &list->services[list->services_count];
@@ -499,7 +503,7 @@ bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
                                                 .vhosts_count = announce->vhosts_count,
                                                 .health = (uint8_t)health,
                                                 .draining = is_stopping(container, now)};
-            if (container->process < 0 && hm_container_has_crashed(container)) {
+            if (container->is_sent_as_crashed) {
                 item->service.health = HM_CONTAINER_HEALTH_CRASHED;
             }
             put_tags(container, label, arena, &item->service);

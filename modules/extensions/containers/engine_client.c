@@ -47,11 +47,12 @@ struct reader {
     int exit_fd;               /* an epoll descriptor, readable when a container exits */
     struct hm_container **items;
     size_t count;
-    hm_ms list_at;      /* time of the next list request */
-    hm_ms list_ms;      /* interval between lists */
-    hm_ms probe_at;     /* time of the next port check */
-    hm_ms probe_ms;     /* interval until the next port check */
-    hm_ms answered_at;  /* when the engine answered last */
+    hm_ms list_at;     /* time of the next list request */
+    hm_ms list_ms;     /* interval between lists */
+    hm_ms probe_at;    /* time of the next port check */
+    hm_ms probe_ms;    /* interval until the next port check */
+    hm_ms answered_at; /* when the engine answered last */
+    bool is_podman;
     bool is_complete;   /* the first complete list was received */
     struct hm_buf sent; /* the last message sent to the node */
     hm_ms sent_at;
@@ -281,6 +282,15 @@ static void read_events(struct reader *reader)
     }
 }
 
+/* The limit keeps a flood of events from delaying the list. */
+static void read_pending_events(struct reader *reader)
+{
+    const hm_ms until = hm_now_ms() + PROBE_MS;
+    while (poll(&(struct pollfd){reader->events, POLLIN, 0}, 1, 0) > 0 && hm_now_ms() < until) {
+        read_events(reader);
+    }
+}
+
 /* Waits until `fd` is readable or the next port check is due. Exited containers are reported to
  * the node immediately, even while the engine hangs. */
 static bool wait_readable(struct reader *reader, int fd)
@@ -325,7 +335,8 @@ static json_t *request_json(struct reader *reader, const char *id, const char *w
     *http_status = !is_open && body ? hm_http_parse_status(hm_buf_view(&answer)) : 0;
     reader->list_ms = PROBE_MS; /* Podman has no event for the start of a stop */
     if (*http_status) {
-        reader->list_ms = memmem(text, (size_t)(body - text), "Libpod", 6) ? PROBE_MS : LIST_MS;
+        reader->is_podman = memmem(text, (size_t)(body - text), "Libpod", 6);
+        reader->list_ms = reader->is_podman ? PROBE_MS : LIST_MS;
     }
     json_t *json = *http_status && answer.size < limit ? json_loads(body, 0, NULL) : NULL;
     if (json && *http_status == 200) {
@@ -370,18 +381,21 @@ static void inspect_container(struct reader *reader, struct hm_container *contai
     }
 }
 
-/* Removes the containers that the list of `listed_at` lacks. The node first learns of a crash. */
+/* Removes the containers that the list of `listed_at` lacks. The node first learns of a crash, or
+ * that a reported crash was a stop. */
 static void remove_missing(struct reader *reader, hm_ms listed_at)
 {
-    bool has_crash = false;
+    bool must_send = false;
+    read_pending_events(reader);
     HM_EACH(reader->items, reader->count, container) {
         if ((*container)->listed_at != listed_at) {
             hm_close((*container)->process);
             (*container)->process = -1;
-            has_crash |= hm_container_has_crashed(*container);
+            (*container)->is_removed = true;
+            must_send |= hm_container_has_crashed(*container) || (*container)->is_sent_as_crashed;
         }
     }
-    if (has_crash) {
+    if (must_send) {
         send_list(reader);
     }
     for (size_t i = reader->count; i-- > 0;) {
@@ -429,6 +443,7 @@ static void refresh_list(struct reader *reader)
         bool is_changed = container->inspections_due || strcmp(container->listed, state) != 0;
         snprintf(container->listed, sizeof container->listed, "%s", state);
         container->listed_at = now;
+        container->may_miss_stop = reader->is_podman; /* if its cleanup precedes the event `stop` */
         if (strcmp(state, "stopping") == 0) { /* Podman would block until the stop finishes */
             container->is_stop_requested = true;
             reader->probe_at = 0;

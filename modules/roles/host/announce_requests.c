@@ -478,10 +478,13 @@ static enum hm_status reply_with_checks(struct hm_host *host, const struct hm_ho
             continue;
         }
         if (hm_host_is_crash_remnant(own)) {
+            HM_LOCAL(hm_buf, reason);
+            hm_buf_printf(&reason,
+                          "%s, and was removed. Start a new container, or withdraw the service",
+                          *own->exit_report ? own->exit_report
+                                            : "the container has stopped with a nonzero exit code");
             states[(*count)++] = (struct hm_check_state){
-                own->service.name, own->service.port,
-                hm_bytes_of_text("its container has crashed and was removed. Start a new "
-                                 "container, or withdraw the service")};
+                own->service.name, own->service.port, hm_arena_copy(&arena, hm_buf_view(&reason))};
             continue;
         }
         if (own->history.is_displaced) {

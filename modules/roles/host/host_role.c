@@ -316,6 +316,7 @@ void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
             after->history = before->history;
         }
         after->crash = before->crash;
+        memcpy(after->exit_report, before->exit_report, sizeof after->exit_report);
     }
     /* `announce` opens a relay before it announces the instance. */
     const bool is_relay_closed = before && hm_check_is_closed(before->relay_check);

@@ -31,6 +31,9 @@ struct hm_host_service {
     uint16_t application_port; /* of the target of a relay, or else of the service */
     struct hm_port_history history;
     enum hm_container_crash crash;
+    /* With `crash`: the label reader's sentence about the exit. Empty after a restart of the node.
+     */
+    char exit_report[64];
 };
 
 /* A list of services, in which no two have the same name, port and own address. All zero is a valid

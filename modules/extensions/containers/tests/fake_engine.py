@@ -20,7 +20,8 @@ class Engine(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
         self.containers, self.processes, self.listeners, self.answers, self.streams = {}, [], [], {}, []
         self.notifications, self.requests = [], set()
         self.list_count = 0
-        self.stopped = False
+        self.stopped, self.is_podman = False, False
+        self.before_list = None  # a function that is called before the response with the list
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
     def run(self, name, port, labels, ip="0.0.0.0", listens=True, network="bridge", protocol="tcp", address="", requested_address="", **state):
@@ -94,6 +95,8 @@ class Calls(http.server.BaseHTTPRequestHandler):
         found = engine.containers.get(path.split("/")[2])
         if path == "/containers/json":
             engine.list_count += 1
+            if engine.before_list:
+                engine.before_list()
             answer = [{"Id": key, "Names": [one["Name"]], "State": one["State"]["Status"], "Labels": one["Config"]["Labels"],
                        "Status": one["State"].get("ListedStatus", "Up")}
                       for key, one in list(engine.containers.items())]
@@ -104,6 +107,8 @@ class Calls(http.server.BaseHTTPRequestHandler):
             return threading.Event().wait(60)
         with contextlib.suppress(BrokenPipeError):  # a reader takes no more than it needs
             self.send_response(code)
+            if engine.is_podman:
+                self.send_header("Libpod-Api-Version", "5.4.2")
             self.end_headers()
             self.wfile.write(text.encode())
 
@@ -112,6 +117,7 @@ class Calls(http.server.BaseHTTPRequestHandler):
         self.send_response(200)
         self.end_headers()
         self.server.streams.append(events)
+        self.server.event_file = self.wfile
         for event in list(self.server.notifications):  # as `since` wants it
             events.put(event)
         with contextlib.suppress(ConnectionError):  # a reader hangs up at an event that is too large

@@ -1,6 +1,7 @@
 """Tests services that are announced by container labels, with a fake container engine."""
 
 import contextlib
+import json
 import pathlib
 import re
 import signal
@@ -274,7 +275,7 @@ def test_only_a_crashed_container_outlasts_its_removal():
         engine.publish("container", "destroy", "", {})
         crashes = {"crashed": "closed", "killed-for-memory": "closed", "reloaded": "closed"}
         until("only the crashes remain", lambda: list_conditions() == crashes)
-        assert "has crashed" in node.json("services", "crashed")[0]["reason"]
+        assert "has crashed with exit code 1," in node.json("services", "crashed")[0]["reason"]
         assert "withdraw the service" in node.cli("services").stdout
         assert "withdraw the service" in " ".join(hivemind("doctor", "-c", node.file).stdout.split())
         assert node.cli("withdraw", "reloaded").returncode == 0
@@ -286,6 +287,43 @@ def test_only_a_crashed_container_outlasts_its_removal():
             until("a successor ends one crash", lambda: [one["condition"] for one in node.json("services")] == ["healthy", "closed"])
             assert node.cli("withdraw", "killed-for-memory").returncode == 0
             assert list_conditions() == {"crashed": "healthy"}
+
+
+def test_an_exit_under_podman_is_reported_by_its_code_and_stays_an_outage():
+    with machine() as (_, node, engine):
+        engine.is_podman = True
+        port, = free_ports(1)
+        engine.run("shop", port, {"hivemind": "shop"})
+        until("the container is served", lambda: services(node) == {port: "served"})
+        engine.emit_event("die", "shop", exitCode="2")
+        engine.remove("shop")
+        until("the removal is reported", lambda: "has stopped with exit code 2, and was removed" in services(node).get(port, ""))
+        assert node.json("services", "shop")[0]["condition"] == "closed"
+        until("the outage is a problem", lambda: 'hivemind_service_down{service="shop"} 1' in node.cli("metrics").stdout)
+
+
+def test_events_that_are_pending_at_the_removal_decide_on_a_crash():
+    """The engine's response overtakes the events, behind which a stop request and a crash wait."""
+    def encode(what, name, **attributes):
+        return json.dumps({"Type": "container", "Action": what, "Actor": {"ID": name.ljust(64, "_"), "Attributes": attributes}}).encode() + b"\n"
+
+    def list_conditions():
+        return {one["service"]: one["condition"] for one in node.json("services") or ()}
+
+    with machine() as (_, node, engine):
+        processes = [engine.run(name, port, {"hivemind": name}) for name, port in zip(("stopped", "crashed"), free_ports(2))]
+        until("both are served", lambda: list_conditions() == {"stopped": "healthy", "crashed": "healthy"})
+        processes[0].kill()
+        engine.change("stopped", "die", Status="exited", Pid=0, ExitCode=2)
+        until("the exit is reported", lambda: "exit code 2" in node.json("services", "stopped")[0]["reason"])
+
+        def overtake_events():
+            engine.before_list = None
+            engine.containers.clear()
+            engine.event_file.write(1000 * encode("exec_die", "other") + encode("stop", "stopped") + encode("die", "crashed", exitCode="1"))
+        engine.before_list = overtake_events
+        engine.publish("container", "destroy", "", {})
+        until("only the crash remains", lambda: list_conditions() == {"crashed": "closed"})
 
 
 def test_a_grpc_check_uses_the_published_port():
