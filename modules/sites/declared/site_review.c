@@ -10,6 +10,7 @@
 #include "modules/sites/declared/effect_text.h"
 #include "modules/sites/declared/guard_review.h"
 #include "modules/sites/declared/login_support.h"
+#include "modules/sites/declared/open_route_review.h"
 #include "modules/sites/declared/password_review.h"
 #include "modules/sites/declared/site_requests.h"
 #include "modules/sites/declared/upstream_review.h"
@@ -187,6 +188,19 @@ static void warn_of_added_instances(const struct hm_site_effects *effects, json_
     }
 }
 
+static void warn_of_open_routes(const struct hm_records *records, const struct hm_site_batch *batch,
+                                json_t *warnings)
+{
+    HM_EACH(batch->names, batch->name_count, planned) {
+        if (planned->action == HM_SITE_DECLARE && planned->after.site.routes_count) {
+            HM_LOCAL(hm_arena, arena);
+            struct hm_declared_name before = {};
+            (void)hm_declared_name_find(records, planned->name, &arena, &before);
+            hm_open_route_review_warn(&before.site, &planned->after.site, warnings);
+        }
+    }
+}
+
 static json_t *describe_refusal(enum hm_status status, struct hm_bytes reason, json_int_t change)
 {
     return json_pack("{s:i, s:o, s:I}", "status", (int)status, "reason", hm_json_text(reason),
@@ -223,6 +237,7 @@ static void compare_records(const struct hm_module_ctx *ctx, const struct hm_rec
     warn_of_added_instances(&effects, warnings);
     hm_login_support_review(ctx, &preview->batch, list, warnings);
     hm_password_review_warn(hm_module_records(ctx), &preview->batch, warnings);
+    warn_of_open_routes(before, &preview->batch, warnings);
     hm_guard_review(before, preview, list);
     hm_upstream_review(&view, preview, list);
     add_new_items(json_object_get(review, "effects"), list);

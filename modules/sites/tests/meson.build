@@ -1,6 +1,7 @@
 unit_tests += [
   ['comparison_work', files('test_comparison_work.c'), [site_requests, state, output]],
   ['login_comparison', files('test_login_comparison.c'), [site_requests, state, output]],
+  ['open_routes', files('test_open_routes.c'), [site_requests, state, output]],
   ['rollback', files('test_rollback.c', '../traffic/rollback.c'), [base, jansson]],
   ['site_comparison', files('test_site_comparison.c'), [site_requests, state, output]],
   ['site_file', files('test_site_file.c'), [site_operations, state, output]],

@@ -115,6 +115,8 @@ def test_apply_and_delete_work_as_documented():
         opened = apply_text(sites, shop.replace("[private]", "any"), "--dry-run")
         assert f"warning: {SHOP}/admin (allow any) admits more clients than before (allow private)" in opened, opened
         assert "warning" not in apply_text(sites, shop.replace("[private]", "[10.0.0.0/8]"), "--dry-run")
+        hook = f"sites: [{{name: {WIKI}, service: api, allow: private, routes: [{{prefix: /hook, service: api, allow: any}}]}}]"
+        assert f"warning: {WIKI}/hook admits only the clients of the site's allowlist" in apply_text(sites, hook, "--dry-run")
         assert "--take-over" in apply_text(sites, shop.replace(WWW, "api.corp.internal"), code=1)
         assert "under `dns:`" in apply_text(sites, shop.replace(WWW, "shop.example"), code=1)
 
