@@ -68,6 +68,12 @@ static bool has_characters(struct hm_bytes text, bool must_be_printable)
     return size > 0;
 }
 
+int32_t hm_utf8_decode(struct hm_bytes text, size_t *size)
+{
+    *size = 1;
+    return next_character(text.data, text.size, size);
+}
+
 size_t hm_utf8_printable_size(struct hm_bytes text)
 {
     return character_size(text, true);

@@ -7,6 +7,10 @@
  * line display misleadingly. hm_utf8_is_plain accepts them because logs store such names. */
 bool hm_utf8_is_printable(struct hm_bytes text);
 
+/* Returns the first code point, or -1 if it is invalid, and sets `size` to its bytes, which are at
+ * least 1. `text` must not be empty. */
+int32_t hm_utf8_decode(struct hm_bytes text, size_t *size);
+
 /* Returns the size in bytes of the first character, or 0 if it is unsafe to display. `text` must
  * not be empty. */
 size_t hm_utf8_printable_size(struct hm_bytes text);

@@ -1,7 +1,9 @@
 #include "core/service/service_pause.h"
 
+#include "core/base/typed_text.h"
 #include "core/base/utf8.h"
 #include "core/conf/networks.h"
+#include "core/wire/feature.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -17,6 +19,33 @@ static bool are_networks_valid(struct hm_bytes list)
            hm_networks_find(list, nullptr) != HM_MATCH_INVALID_LIST;
 }
 
+static bool is_message_valid(struct hm_bytes message)
+{
+    HM_LOCAL(hm_buf, unmarked);
+    hm_typed_text_omit_direction_marks(message, &unmarked);
+    /* The first test keeps invalid bytes around a mark from passing as one character. */
+    return hm_utf8_is_plain(message) && hm_utf8_is_printable(hm_buf_view(&unmarked));
+}
+
+void hm_pause_clean(struct hm_pause *pause, struct hm_arena *arena)
+{
+    HM_LOCAL(hm_buf, except);
+    HM_LOCAL(hm_buf, message);
+    hm_typed_text_clean_list(pause->except, &except);
+    hm_typed_text_clean_line(pause->message, &message);
+    pause->except = hm_arena_copy(arena, hm_buf_view(&except));
+    pause->message = hm_arena_copy(arena, hm_buf_view(&message));
+}
+
+void hm_pause_fit_feature(struct hm_pause *pause, uint32_t feature, struct hm_arena *arena)
+{
+    if (feature < HM_FEATURE_3_1) {
+        HM_LOCAL(hm_buf, message);
+        hm_typed_text_omit_direction_marks(pause->message, &message);
+        pause->message = hm_arena_copy(arena, hm_buf_view(&message));
+    }
+}
+
 bool hm_pause_is_valid(const struct hm_pause *pause, struct hm_buf *why)
 {
     if (pause->message.size > HM_PAUSE_MESSAGE_BYTES_MAX) {
@@ -24,9 +53,9 @@ bool hm_pause_is_valid(const struct hm_pause *pause, struct hm_buf *why)
                       pause->message.size, HM_PAUSE_MESSAGE_BYTES_MAX);
         return false;
     }
-    if (!hm_utf8_is_printable(pause->message)) {
+    if (!is_message_valid(pause->message)) {
         hm_buf_append_text(why, "invalid message: use one line of UTF-8 without control "
-                                "characters");
+                                "characters or direction overrides");
         return false;
     }
     if (pause->except.size > HM_PAUSE_EXCEPT_BYTES_MAX) {

@@ -30,6 +30,12 @@ struct hm_pause {
     struct hm_bytes message;
 };
 
+/* Replaces the texts that a user has entered with cleaned copies (core/base/typed_text.h) in
+ * `arena`. */
+void hm_pause_clean(struct hm_pause *pause, struct hm_arena *arena);
+/* Below feature level 14, replaces the message with a copy in `arena` that has no direction marks.
+ * Release 3.0 would read the record as an overdue pause that exempts no client. */
+void hm_pause_fit_feature(struct hm_pause *pause, uint32_t feature, struct hm_arena *arena);
 /* Returns false, and appends the reason to `why`, if the networks or the message are invalid. */
 [[nodiscard]] bool hm_pause_is_valid(const struct hm_pause *pause, struct hm_buf *why);
 /* Appends the value of a valid pause. */

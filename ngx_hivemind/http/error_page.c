@@ -31,7 +31,7 @@ static const struct status_text *describe_status(ngx_uint_t status)
 static void write_message(ngx_str_t message, struct hm_buf *out)
 {
     const size_t size = message.len + ngx_escape_html(nullptr, message.data, message.len);
-    hm_buf_append_text(out, "<p>");
+    hm_buf_append_text(out, "<p dir=\"auto\">");
     (void)ngx_escape_html(hm_buf_extend(out, size), message.data, message.len);
     hm_buf_append_text(out, "</p>\n");
 }

@@ -38,8 +38,10 @@ static void put_pause(struct hm_http_call *call, const struct hm_message *reply)
         hm_buf_printf(&networks, "%s%s", networks.size ? "," : "", item->text);
     }
     const char *message = hm_conf_text(call->values, "message");
-    const struct hm_pause pause = {hm_conf_duration(call->values, "for"), hm_buf_view(&networks),
-                                   hm_bytes_of_text(message ? message : "")};
+    struct hm_pause pause = {hm_conf_duration(call->values, "for"), hm_buf_view(&networks),
+                             hm_bytes_of_text(message ? message : "")};
+    HM_LOCAL(hm_arena, arena);
+    hm_pause_clean(&pause, &arena);
     if (hm_pause_is_valid(&pause, &why)) {
         request_change(call, &pause);
     } else {

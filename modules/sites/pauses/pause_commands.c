@@ -1,4 +1,5 @@
 /* `hivemind pause` and `hivemind resume`: the maintenance of a service. */
+#include "core/base/typed_text.h"
 #include "core/conf/value.h"
 #include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
 #include "core/service/service_pause.h"
@@ -34,7 +35,10 @@ static int list_pauses(struct hm_cli *cli)
         hm_cli_cell(cli, "%s%s", hm_json_text_at(pause, "until"),
                     json_is_true(json_object_get(pause, "overdue")) ? " (overdue)" : "");
         hm_cli_cell(cli, "%s", hm_buf_text(&networks));
-        hm_cli_cell(cli, "%s", hm_json_text_at(pause, "message"));
+        HM_LOCAL(hm_buf, message); /* a mark would reorder the columns */
+        hm_typed_text_omit_direction_marks(hm_bytes_of_text(hm_json_text_at(pause, "message")),
+                                           &message);
+        hm_cli_cell(cli, "%s", hm_buf_text(&message));
     }
     hm_output_report(cli, pauses);
     return EXIT_OK;
@@ -122,6 +126,8 @@ static int run_pause(struct hm_cli *cli)
         return hm_cli_usage_error(
             cli, "--for must be a duration from 1s to 7d, such as 30m or 2h, not '%s'", duration);
     }
+    HM_LOCAL(hm_arena, arena);
+    hm_pause_clean(&pause, &arena);
     if (!hm_pause_is_valid(&pause, &why)) {
         return hm_cli_usage_error(cli, "%s", hm_buf_text(&why));
     }

@@ -112,6 +112,8 @@ static enum hm_status read_pause(const struct hm_module_ctx *ctx, struct hm_byte
                       service);
         return HM_NOT_FOUND;
     }
+    HM_LOCAL(hm_arena, arena);
+    hm_pause_fit_feature(&pause, hm_module_feature(ctx), &arena);
     pause.end_ms += hm_wall_ms();
     hm_pause_write(&pause, &change->value);
     return HM_OK;

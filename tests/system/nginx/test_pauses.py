@@ -53,7 +53,8 @@ def check_refusals(sites):
     for arguments, code, text in ((["shpo"], 3, "no instance or site"), (["shop", "--for", "0s"], 2, "1s to 7d"), (["shop", "--for", "8d"], 2, "1s to 7d"),
                                   (["shop", "--except", "0.0.0.0/0"], 2, "exempt networks"), (["shop", "--message", "a\nb"], 2, "one line"),
                                   (["shop", "--message", "a" * 201], 2, "200 bytes"), (["--for", "1h"], 2, "NAME"),
-                                  (["shop", "--except", OFFICE, "--except", "private"], 2, "commas")):
+                                  (["shop", "--except", OFFICE, "--except", "private"], 2, "commas"),
+                                  (["shop", "--except", f"{OFFICE},", "private"], 2, "remove the space after the comma")):
         done = sites.control.cli("pause", *arguments)
         assert done.returncode == code and text in done.stderr, done
     assert sites.hosts[0].cli("pause", "shop").returncode != 0
@@ -62,10 +63,11 @@ def check_refusals(sites):
 
 
 def check_responses(sites):
-    assert "2 of 2 nginx" in run(sites, "pause", "shop", "--message", "Back at <noon> $host %s", "--except", OFFICE)
+    assert "2 of 2 nginx" in run(sites, "pause", "shop", "--message", "Back at <noon> $host %s\u200f\r", "--except", f"192.0.2.77, {OFFICE}")
+    assert run(sites, "pause").endswith("$host %s\n")
     status, headers, page = fetch(sites.proxies[0], SHOP)
     assert (status, headers.get_all("Cache-Control")) == (503, ["no-store"]) and 3500 < int(headers["Retry-After"]) <= 3600
-    assert "Back at &lt;noon&gt; $host %s" in page
+    assert "Back at &lt;noon&gt; $host %s\u200f</p>" in page
     for wanted, *request in (("503", WIKI, "/shop"), ("503", PREVIEW), ("200 wiki /", WIKI), ("403", SHOP, "/staff"),
                              (f"308 http://{WIKI}/", SHOP, "/help")):
         expect_now(sites, wanted, *request)
@@ -103,7 +105,8 @@ def check_absent_service(sites):
 
 def check_api(sites):
     pause = {"for": "1s", "message": "Später", "except": [OFFICE, "10.0.0.0/8"]}
-    for token, body, status in ((OTHER_TOKEN, pause, 403), (SHOP_TOKEN, {"except": ["any"]}, 400), (SHOP_TOKEN, {"for": "0s"}, 400), (SHOP_TOKEN, pause, 200)):
+    for token, body, status in ((OTHER_TOKEN, pause, 403), (SHOP_TOKEN, {"except": ["any"]}, 400), (SHOP_TOKEN, {"for": "0s"}, 400),
+                                (SHOP_TOKEN, {**pause, "message": "Später\r\n", "except": [f"{OFFICE}, 10.0.0.0/8"]}, 200)):
         assert sites.request_api("PUT", "/pauses/shop", token, body)[0] == status, (token, body)
     assert sites.request_api("DELETE", "/pauses/shop", OTHER_TOKEN)[0] == 403
     until("the pause is overdue", lambda: list_problems(sites) == {("pause_overdue", "critical")})

@@ -151,7 +151,7 @@ def test_state_survives_restarts():
     with Cluster() as cluster:
         node = Observer(cluster).add("h1", "host")
         state = cluster.dir / "state"
-        arguments = "events", "--follow", "--state", state, "--kind", "user_event,problem_started,problem_ended", "--exec", "cat"
+        arguments = "events", "--follow", "--state", state, "--kind", "user_event, problem_started,problem_ended", "--exec", "cat"
         emit(node, "past")
         for service in "db", "web":
             assert node.cli("announce", service, "9", "--check", "tcp").returncode == 0

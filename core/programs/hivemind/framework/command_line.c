@@ -376,6 +376,20 @@ static ssize_t write_error(void *, const char *data, size_t size)
     return (ssize_t)size;
 }
 
+/* The shell divides `--option a, b` into the value `a,` and a surplus argument. */
+static void refuse_divided_list(const struct hm_invocation *invocation, struct argp_state *state)
+{
+    for (size_t i = 0; i < HM_COUNT(invocation->texts); i++) {
+        const char *text = invocation->texts[i];
+        if (text && *text && text[strlen(text) - 1] == ',') {
+            argp_error(state,
+                       "the value of --%s ends with a comma: remove the space after the comma, or "
+                       "quote the whole value",
+                       invocation->command->options[i].name);
+        }
+    }
+}
+
 static error_t parse_option(int key, char *arg, struct argp_state *state)
 {
     struct hm_invocation *invocation = state->input;
@@ -389,6 +403,7 @@ static error_t parse_option(int key, char *arg, struct argp_state *state)
         return 0;
     case ARGP_KEY_ARG:
         if (state->arg_num >= argument_count(command, false)) {
+            refuse_divided_list(invocation, state);
             hm_refuse_arguments(command, state, arg);
         }
         invocation->words[state->arg_num] = arg;

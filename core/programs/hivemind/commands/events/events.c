@@ -85,8 +85,8 @@ struct events_command {
 /* Removes the first item from a comma-separated list, and returns the item. */
 static struct hm_bytes take_item(const char **list)
 {
-    struct hm_bytes item = {(const uint8_t *)*list, strcspn(*list, ",")};
-    *list += item.size + ((*list)[item.size] == ',');
+    struct hm_bytes item = {(const uint8_t *)*list, strcspn(*list, ", ")};
+    *list += item.size + strspn(*list + item.size, ", ");
     return item;
 }
 
