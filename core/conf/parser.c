@@ -36,6 +36,18 @@ struct hm_conf_node *hm_conf_node_new(struct hm_conf *conf, struct hm_conf_node 
     return node;
 }
 
+/* Returns the cause if a wrong character has turned a map or a list into the current scalar. */
+static const char *find_false_separator(const struct hm_conf_events *events)
+{
+    const yaml_event_t *event = &events->event;
+    if (!hm_conf_events_at(events, YAML_SCALAR_EVENT) ||
+        event->data.scalar.style != YAML_PLAIN_SCALAR_STYLE) {
+        return nullptr;
+    }
+    return hm_conf_find_false_separator(
+        (struct hm_bytes){event->data.scalar.value, event->data.scalar.length});
+}
+
 /* Reports a value of the wrong form, such as a list for a single value. */
 static void refuse_form(struct reader *reader, struct hm_conf_node *node)
 {
@@ -52,6 +64,7 @@ static void refuse_form(struct reader *reader, struct hm_conf_node *node)
         hm_buf_printf(&entries, " (%s)", key->help);
     }
     const char *hint = hm_buf_text(&entries);
+    const char *cause = find_false_separator(&reader->events);
     if (!reader->conf->is_yaml) {
         if (node->shape == HM_CONF_LIST) {
             wanted = "a list";
@@ -62,6 +75,8 @@ static void refuse_form(struct reader *reader, struct hm_conf_node *node)
                       hm_conf_events_at_null(&reader->events)
                           ? "null"
                           : hm_conf_events_kind_text(&reader->events));
+    } else if (cause) {
+        hm_conf_error(reader->errors, &at, "%s: %s", name, cause);
     } else if (node->shape == HM_CONF_LIST) {
         hm_conf_error(reader->errors, &at, "%s must be a list, not %s: write %s", name,
                       hm_conf_events_kind_text(&reader->events),

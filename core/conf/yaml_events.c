@@ -1,5 +1,7 @@
 #include "core/conf/yaml_events.h"
 
+#include "core/base/utf8.h"
+
 #include <string.h>
 
 #define DEPTH_MAX          32u
@@ -85,6 +87,47 @@ static const char *find_lookalike_at(struct hm_bytes text, yaml_mark_t mark)
     return nullptr;
 }
 
+const char *hm_conf_find_false_separator(struct hm_bytes line)
+{
+    size_t at = 0;
+    while (at < line.size && (line.data[at] == ' ' || line.data[at] == '-')) {
+        at++;
+    }
+    const size_t key_start = at;
+    while (at < line.size && line.data[at] > ' ' && line.data[at] < 0x7f &&
+           !strchr(":#\"'[{", line.data[at])) {
+        at++;
+    }
+    const bool has_key = at > key_start;
+    if (has_key && (at == line.size || line.data[at++] != ':')) {
+        return nullptr;
+    }
+    if (at == line.size || line.data[at] < 0x80) {
+        return nullptr;
+    }
+    size_t size;
+    (void)hm_utf8_decode((struct hm_bytes){line.data + at, line.size - at}, &size);
+    const char *cause = hm_text_find_lookalike((struct hm_bytes){line.data + at, size});
+    if (!cause && has_key) {
+        return "found a non-ASCII character after the colon: write a plain space there";
+    }
+    return cause;
+}
+
+/* A line with a false separator is plain text, so libyaml only fails at a later line. Returns the
+ * cause and sets `number` if such a line precedes `mark`. */
+static const char *find_earlier_cause(struct hm_bytes text, yaml_mark_t mark, size_t *number)
+{
+    struct hm_bytes line;
+    for (*number = 1; *number <= mark.line + 1 && hm_text_line(&text, &line); ++*number) {
+        const char *cause = hm_conf_find_false_separator(line);
+        if (cause) {
+            return cause;
+        }
+    }
+    return nullptr;
+}
+
 /* Reports a syntax error with libyaml's message, and a hint about the usual cause. */
 static void report_syntax_error(struct hm_conf_events *events)
 {
@@ -126,6 +169,9 @@ static void report_syntax_error(struct hm_conf_events *events)
     if (!hint && yaml->context) {
         hint = find_lookalike_at(events->text, yaml->context_mark);
     }
+    size_t cause_line = 0;
+    const char *earlier_cause =
+        hint ? nullptr : find_earlier_cause(events->text, mark, &cause_line);
     for (size_t i = 0; !hint && i < HM_COUNT(hints); i++) {
         if (strcmp(problem, hints[i].problem) == 0) {
             hint = hints[i].hint;
@@ -137,7 +183,11 @@ static void report_syntax_error(struct hm_conf_events *events)
         hm_buf_printf(&text, " (%s that begins at line %zu)", yaml->context,
                       yaml->context_mark.line + 1);
     }
-    hm_buf_printf(&text, "%s%s", hint ? ": " : "", hint ? hint : "");
+    if (earlier_cause) {
+        hm_buf_printf(&text, ": in line %zu, %s", cause_line, earlier_cause);
+    } else if (hint) {
+        hm_buf_printf(&text, ": %s", hint);
+    }
     give_up(events, origin_of_mark(events, mark), hm_buf_text(&text));
 }
 

@@ -55,3 +55,7 @@ const char *hm_conf_events_text(struct hm_conf_events *events);
 
 /* Skips a value: goes from its first event to its last. */
 void hm_conf_events_skip(struct hm_conf_events *events);
+
+/* Returns a static error message if the indentation, dash or first key of a line is followed by a
+ * character that only looks like a space. Otherwise returns NULL. */
+const char *hm_conf_find_false_separator(struct hm_bytes line);

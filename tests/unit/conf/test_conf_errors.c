@@ -489,6 +489,20 @@ TEST(test_an_error_names_what_an_editor_has_done, set_up, tear_down)
         {"key_file: /k\nroles:\u00a0[host]\nname: a\n",
          "a.yaml:3:1: invalid YAML: could not find expected ':' (while scanning a simple key that "
          "begins at line 2): found a no-break space (U+00A0): replace it with a plain space\n"},
+        {"name:\u00a0a\n",
+         "a.yaml:1:1: the file: found a no-break space (U+00A0): replace it with a plain space\n"},
+        {"name:\u00a0a\nkey_file: /k\n",
+         "a.yaml:1:1: the file: found a no-break space (U+00A0): replace it with a plain space\n"
+         "a.yaml:2:9: invalid YAML: mapping values are not allowed in this context: in line 1, "
+         "found a no-break space (U+00A0): replace it with a plain space\n"},
+        {"name:\u3000a\nkey_file: /k\n",
+         "a.yaml:1:1: the file: found a non-ASCII character after the colon: write a plain space "
+         "there\n"
+         "a.yaml:2:9: invalid YAML: mapping values are not allowed in this context: in line 1, "
+         "found a non-ASCII character after the colon: write a plain space there\n"},
+        {"# a:\u00a0b\nkey_file: /k:\u00a0\nname: a: b\n",
+         "a.yaml:3:8: invalid YAML: mapping values are not allowed in this context: write one "
+         "'key: value' per line, with the same indentation; quote values that contain ': '\n"},
         {"\xff\xfek",
          "a.yaml:1:1: invalid YAML: the text is not UTF-8: the file is encoded as UTF-16: save the "
          "file as UTF-8\n"},
