@@ -1,6 +1,7 @@
 #include "modules/sites/files/site_file.h"
 
 #include "core/base/hash.h"
+#include "core/base/typed_text.h"
 #include "core/conf/networks.h"
 #include "core/conf/parser.h"
 #include "core/conf/value.h"
@@ -124,6 +125,22 @@ static struct hm_bytes read_allow(struct hm_arena *arena, const struct hm_conf_n
     return hm_arena_copy(arena, hm_bytes_of_text(hm_buf_text(&list)));
 }
 
+/* A pasted no-break space would leave the intended path without the rules of the route. */
+static struct hm_bytes read_prefix(struct hm_arena *arena, const struct hm_conf_node *route,
+                                   struct hm_conf_errors *errors)
+{
+    const struct hm_conf_node *node = hm_conf_get(route, "prefix");
+    const struct hm_bytes prefix = hm_bytes_of_text(hm_conf_text(route, "prefix"));
+    HM_LOCAL(hm_buf, cleaned);
+    hm_typed_text_clean_line(prefix, &cleaned);
+    if (!hm_bytes_equal(prefix, hm_buf_view(&cleaned))) {
+        hm_conf_error(errors, &node->origin,
+                      "prefix: found an invisible character, such as a final no-break space: "
+                      "delete the character");
+    }
+    return hm_arena_copy(arena, prefix);
+}
+
 static struct hm_site_declaration read_site(struct hm_arena *arena, const struct hm_conf_node *map,
                                             struct hm_conf_errors *errors)
 {
@@ -144,7 +161,7 @@ static struct hm_site_declaration read_site(struct hm_arena *arena, const struct
         bool has_allow = hm_conf_is_set(item, "allow");
         const char *redirect = hm_conf_text(item, "redirect");
         site.routes[site.routes_count++] = (struct hm_declared_route){
-            .prefix = hm_arena_copy(arena, hm_bytes_of_text(hm_conf_text(item, "prefix"))),
+            .prefix = read_prefix(arena, item, errors),
             .service = read_service(hm_conf_text(item, "service")),
             .strip = hm_conf_flag(item, "strip"),
             .allow = has_allow ? read_allow(arena, item, errors) : hm_bytes_of_text(""),

@@ -43,6 +43,7 @@ TEST(an_invalid_option_is_reported_with_its_line)
         {"routes: [{prefix: /a, service: a, deny: [203.0.113.7]}]", "deny"},
         {"timeout: 1s", "2s"},
         {"max_body_size: -1", "size"},
+        {"routes: [{prefix: /admin\u00a0, allow: private}]", "no-break space"},
         {"routes: [{prefix: /a, redirect: /a/b}]", "below the prefix"},
         {"routes: [{prefix: /a, redirect: '/\\evil.example'}]", "expected a path"},
         {"routes: [{prefix: /a, redirect: /b, service: api}]", "both"},
