@@ -1,5 +1,10 @@
 #include "core/service/site_advice.h"
 
+struct hm_bytes hm_site_spell_allow(struct hm_bytes allow)
+{
+    return allow.size ? allow : hm_bytes_of_text(HM_SITE_ALLOW_NONE);
+}
+
 void hm_site_explain_vhost_only(const struct hm_name *service, struct hm_buf *out)
 {
     hm_buf_printf(out, "every instance of %s has --vhost, and serves only its own names",

@@ -1,7 +1,13 @@
-/* The advice about sites that several commands print. */
+/* The texts about sites that several commands print. */
 #pragma once
 
 #include "core/wire/message.h"
+
+/* The value of `allow` that admits no client. A declaration stores it as an empty list. */
+#define HM_SITE_ALLOW_NONE "none"
+
+/* Returns the field `allow` of a site or a route as a file spells it, without the brackets. */
+struct hm_bytes hm_site_spell_allow(struct hm_bytes allow);
 
 /* Appends why a site or route cannot use `service`, all of whose instances have --vhost (rule 1 of
  * docs/reference/sites.md). The text begins in lower case, and has no final period. */

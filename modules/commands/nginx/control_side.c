@@ -79,7 +79,6 @@ static void describe_allow(struct hm_bytes allow, struct hm_buf *out)
     hm_buf_printf(out, " allow %.*s", HM_TEXT(allow.size ? allow : hm_bytes_of_text("none")));
 }
 
-/* Two events of a site show what a command has changed. */
 static void describe_rules(const struct hm_site_declaration *site, struct hm_buf *out)
 {
     hm_buf_printf(out, "declared for service %s,", site->service.text);

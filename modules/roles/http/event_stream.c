@@ -99,6 +99,7 @@ static void add_event(struct hm_http_feed *feed, const struct hm_event *event)
     struct hm_http_event added = {.epoch = event->epoch};
     if (hm_message_decode_first(event->body, &arena, &body) == HM_OK) {
         hm_message_make_plain(&body, &arena);
+        hm_event_hosts_note_index(&feed->hosts, event->index);
         hm_event_hosts_learn(&feed->hosts, &body);
         render_event(feed, event, &body, &added);
     }

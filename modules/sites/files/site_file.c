@@ -57,11 +57,6 @@ static const struct hm_conf_key file_keys[] = {
 const struct hm_conf_schema hm_site_file_schema = {file_keys, HM_COUNT(file_keys),
                                                    "A file for `hivemind site apply`."};
 
-struct hm_bytes hm_site_spell_allow(struct hm_bytes allow)
-{
-    return allow.size ? allow : hm_bytes_of_text(HM_SITE_ALLOW_NONE);
-}
-
 bool hm_site_restricts_clients(const struct hm_site_declaration *site)
 {
     return !hm_site_allow_is_public(site->allow) || hm_site_has_login(site) ||

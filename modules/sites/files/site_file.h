@@ -3,12 +3,10 @@
 
 #include "core/base/hash_index.h"
 #include "core/conf/tree.h"
+#include "core/service/site_advice.h"
 #include "core/service/site_declaration.h"
 
 #include <jansson.h>
-
-/* The value of `allow` that admits no client. A declaration stores it as an empty list. */
-#define HM_SITE_ALLOW_NONE "none"
 
 /* The keys of one site, and of a whole file. */
 extern const struct hm_conf_schema hm_site_schema, hm_site_file_schema;
@@ -51,8 +49,6 @@ json_t *hm_site_file_to_json(const struct hm_site_file *file);
 json_t *hm_site_to_json(const struct hm_site_declaration *site);
 json_t *hm_site_allow_to_json(struct hm_bytes allow);
 
-/* Returns the field `allow` of a site or a route as a file spells it, without the brackets. */
-struct hm_bytes hm_site_spell_allow(struct hm_bytes allow);
 /* Returns true if the site or one of its routes has an allowlist or a login. */
 bool hm_site_restricts_clients(const struct hm_site_declaration *site);
 /* Returns a NUL-terminated copy of a virtual host in lower case. */

@@ -1,7 +1,7 @@
 #include "modules/sites/files/site_plan.h"
 
 #include "core/programs/hivemind/output/json.h"
-#include "modules/sites/files/site_difference.h"
+#include "core/programs/hivemind/output/site_difference.h"
 
 /* ---- the scope of a token ---- */
 

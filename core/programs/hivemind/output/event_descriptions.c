@@ -193,6 +193,14 @@ static void put_declared_value(const struct hm_event_hosts *hosts, struct hm_buf
     }
 }
 
+static void put_difference(struct hm_buf *out, const json_t *lines)
+{
+    for (size_t i = 0; i < json_array_size(lines); i++) {
+        hm_buf_printf(out, "%s%s",
+                      i ? "; " : " changed: ", json_string_value(json_array_get(lines, i)));
+    }
+}
+
 static void put_departure(struct hm_buf *out, struct hm_bytes value)
 {
     HM_LOCAL(hm_arena, arena);
@@ -229,8 +237,11 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
     } else {
         hm_buf_append(out, change->key.data, change->key.size);
     }
+    json_auto_t *difference = hm_site_history_compare(&hosts->sites, change);
     if (!change->present) {
         hm_buf_append_text(out, " deleted");
+    } else if (difference) {
+        put_difference(out, difference);
     } else if (is_secret) {
         hm_buf_append_text(out, " changed");
     } else if (rules) {
@@ -342,6 +353,16 @@ static json_t *make_plain_string(struct hm_bytes text)
     return hm_json_text(hm_buf_view(&plain));
 }
 
+static json_t *make_plain_strings(const json_t *texts)
+{
+    json_t *plain = json_array();
+    for (size_t i = 0; i < json_array_size(texts); i++) {
+        const char *text = json_string_value(json_array_get(texts, i));
+        json_array_append_new(plain, make_plain_string(hm_bytes_of_text(text)));
+    }
+    return plain;
+}
+
 static json_t *make_member_details(const struct hm_member *member)
 {
     json_t *roles = json_array();
@@ -396,6 +417,10 @@ static json_t *make_record_details(const struct hm_event_hosts *hosts,
         HM_LOCAL(hm_buf, description);
         rules->describe(change->key, change->value, &description);
         json_object_set_new(record, "description", make_plain_string(hm_buf_view(&description)));
+    }
+    json_auto_t *difference = hm_site_history_compare(&hosts->sites, change);
+    if (difference) {
+        json_object_set_new(record, "difference", make_plain_strings(difference));
     }
     return record;
 }

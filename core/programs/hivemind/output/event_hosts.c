@@ -215,10 +215,19 @@ static void learn_record(struct hm_event_hosts *hosts, const struct hm_change *c
     }
 }
 
+void hm_event_hosts_note_index(struct hm_event_hosts *hosts, uint64_t index)
+{
+    if (index != hosts->index + 1) {
+        hm_site_history_fini(&hosts->sites);
+    }
+    hosts->index = index;
+}
+
 void hm_event_hosts_learn(struct hm_event_hosts *hosts, const struct hm_message *body)
 {
     struct hm_id id = subject_of(body);
     learn_name(hosts, body);
+    hm_site_history_learn(&hosts->sites, body);
     struct hm_event_host *host = find_host(hosts, &id);
     if (host) {
         learn_membership(host, body);
@@ -260,6 +269,7 @@ bool hm_event_hosts_wants(struct hm_event_hosts *hosts, const struct hm_event *e
                           const struct hm_message *body, const char *host, const char *service)
 {
     struct hm_name name = hm_name_of(host ? host : "");
+    hm_event_hosts_note_index(hosts, event->index);
     hm_event_hosts_learn(hosts, body);
     for (size_t i = json_array_size(hosts->changes); service && i > 0; i--) {
         const json_t *other = json_object_get(json_array_get(hosts->changes, i - 1), "service");
@@ -276,6 +286,7 @@ void hm_event_hosts_fini(struct hm_event_hosts *hosts)
 {
     HM_FREE_ALL(hosts->items, hosts->count, host, hm_bytes_free(host->config));
     json_decref(hosts->changes);
+    hm_site_history_fini(&hosts->sites);
     hm_free(hosts->concerned);
     hm_index_fini(&hosts->by_id);
     *hosts = (struct hm_event_hosts){0};

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "core/base/hash_index.h"
+#include "core/programs/hivemind/output/site_history.h"
 #include "core/state/view/scopes.h"
 
 #include <jansson.h>
@@ -26,6 +27,8 @@ struct hm_event_hosts {
     size_t concerned_count;
     /* What the latest event changes on its host (host_changes.h); nullptr for other kinds. */
     json_t *changes;
+    struct hm_site_history sites;
+    uint64_t index; /* of the latest event; see hm_event_hosts_note_index */
     /* Set by the caller: the modules that describe their records. NULL: there are none. */
     const struct hm_control_sides *control_sides;
 };
@@ -35,6 +38,9 @@ void hm_event_hosts_note(struct hm_event_hosts *hosts, const struct hm_id *id,
 /* Notes the names of all members of a list. */
 void hm_event_hosts_note_members(struct hm_event_hosts *hosts,
                                  const struct hm_members_reply *members);
+/* Notes the log index of the event that is learned next. After a gap, the earlier declarations of
+ * sites are discarded, because a missing event may have replaced them. */
+void hm_event_hosts_note_index(struct hm_event_hosts *hosts, uint64_t index);
 /* Updates the hosts from an event. Events must be passed in log order. */
 void hm_event_hosts_learn(struct hm_event_hosts *hosts, const struct hm_message *body);
 /* The name of a host; NULL: unknown. */

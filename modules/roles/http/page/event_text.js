@@ -6,7 +6,10 @@ const CHANGE_MARKS = [["failing", "bad"], ["closed", "bad"], ["healthy", "ok"]];
 /* Describes the records that an operator has requested, by scope. The other records are the cluster's bookkeeping. */
 const RECORDS = new Map([
     ["vhosts", ({key, deleted, service}) => `virtual host ${key} ${deleted ? "removed" : `assigned to service ${service}`}`],
-    ["control.sites", ({key, deleted, description}) => deleted ? `the declaration of ${key} was deleted` : `${key} ${description || "changed"}`],
+    ["control.sites", ({key, deleted, description, difference}) => {
+        if (deleted) return `the declaration of ${key} was deleted`;
+        return difference ? `${key} changed: ${difference.join("; ")}` : `${key} ${description || "changed"}`;
+    }],
     ["control.splits", ({key, deleted, description}) => deleted ? `the split of ${key} has ended` : description && `${key} ${description}`],
     ["control.pauses", ({key, deleted, description}) => deleted ? `${key} was resumed` : description && `${key} ${description}`],
     ["dns.zone_records", ({key, deleted, description}) => {

@@ -5,10 +5,12 @@
 #include "core/programs/hivemind/output/show.h"
 #include "core/service/availability.h"
 #include "core/service/check_failure.h"
+#include "core/service/site_messages.h"
 #include "core/state/view/members.h"
 #include "tests/unit/test.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 static void expect_table(const struct hm_message *reply, const char *expected)
 {
@@ -310,6 +312,41 @@ static void expect_change(struct hm_event_hosts *hosts, struct hm_service *servi
         hm_show_event_text(hosts, &body, &text);
     }
     assert_string_equal(hm_buf_text(&text), expected);
+}
+
+/* Learns a declaration of a site, or its deletion if `allow` is null. Returns true if the summary
+ * is a difference. */
+static bool shows_difference(struct hm_event_hosts *hosts, uint64_t index, const char *allow)
+{
+    HM_LOCAL(hm_buf, value);
+    HM_LOCAL(hm_buf, text);
+    const struct hm_bytes name = hm_bytes_of_text("shop.example");
+    if (allow) {
+        const struct hm_declared_name declared = {
+            .site = {.name = name, .service = hm_name_of("web"), .allow = hm_bytes_of_text(allow)}};
+        hm_declared_name_encode(&declared, &value);
+    }
+    const struct hm_message body =
+        HM_MSG(record_changed, .change = {.scope = hm_name_of(HM_SCOPE_SITES),
+                                          .key = name,
+                                          .present = allow != nullptr,
+                                          .value = hm_buf_view(&value)});
+    assert_true(
+        hm_event_hosts_wants(hosts, &(struct hm_event){.index = index}, &body, nullptr, nullptr));
+    hm_show_event_text(hosts, &body, &text);
+    return strstr(hm_buf_text(&text), "shop.example changed: ") != nullptr;
+}
+
+TEST(a_site_is_compared_only_with_the_declaration_that_it_replaces)
+{
+    HM_LOCAL(hm_event_hosts, hosts);
+    assert_false(shows_difference(&hosts, 5, "any"));
+    assert_true(shows_difference(&hosts, 6, "10.0.0.0/8"));
+    assert_false(shows_difference(&hosts, 8, "any")); /* event 7 is missing */
+    assert_false(shows_difference(&hosts, 9, nullptr));
+    assert_false(shows_difference(&hosts, 10, "10.0.0.0/8"));
+    hm_event_hosts_learn(&hosts, &HM_MSG(epoch_raised, .epoch = 2));
+    assert_false(shows_difference(&hosts, 11, "any"));
 }
 
 TEST(an_event_of_a_host_says_what_has_changed)

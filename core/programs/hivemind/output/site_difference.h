@@ -1,7 +1,9 @@
 /* Compares two versions of a site's rules. */
 #pragma once
 
-#include "modules/sites/files/site_file.h"
+#include "core/service/site_declaration.h"
+
+#include <jansson.h>
 
 /* Returns a new array with a line "- RULE" for each rule that only `before` has, and "+ RULE" for
  * each rule that only `after` has. A user of a login is such a rule, and a new password has a line

@@ -1,4 +1,6 @@
-#include "modules/sites/files/site_difference.h"
+#include "core/programs/hivemind/output/site_difference.h"
+
+#include "core/service/site_advice.h"
 
 static void describe_route(const struct hm_declared_route *route, struct hm_buf *out)
 {
