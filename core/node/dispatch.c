@@ -107,7 +107,7 @@ static const struct row rows[] = {
     [HM_MSG_neighbors_reply] = {.message = hm_known_members_on_slice},
     [HM_MSG_level_query] = {.message = hm_feature_level_on_message},
     [HM_MSG_level_reply] = {.message = hm_feature_level_on_message},
-    [HM_MSG_report] = {.message = hm_member_removal_on_report},
+    [HM_MSG_report] = {.message = hm_membership_on_report},
     [HM_MSG_hint] = {.message = hm_suspicion_hints_on_hint},
     [HM_MSG_unresponsive] = {.message = hm_suspicion_hints_on_marks},
     [HM_MSG_feed_event] = {.message = hm_feeds_on_message},

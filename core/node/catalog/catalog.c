@@ -488,6 +488,12 @@ bool hm_catalog_is_marked(const struct hm_catalog *catalog, const struct hm_id *
     return entry && entry->host.unresponsive_until;
 }
 
+bool hm_catalog_suspects_member(const struct hm_catalog *catalog, const struct hm_id *host)
+{
+    const struct hm_catalog_entry *entry = hm_host_table_find(&catalog->entries, host);
+    return entry && hm_catalog_is_suspect(&entry->host);
+}
+
 void hm_catalog_start_grace_period(struct hm_catalog *catalog, hm_ms until)
 {
     const struct hm_name control = hm_name_of("control");

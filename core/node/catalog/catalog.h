@@ -86,6 +86,8 @@ void hm_catalog_suspect(struct hm_catalog *catalog, const struct hm_id *host, hm
 void hm_catalog_mark(struct hm_catalog *catalog, const struct hm_id *host, hm_ms until);
 /* Returns true if the member is marked, even if it announces nothing. */
 bool hm_catalog_is_marked(const struct hm_catalog *catalog, const struct hm_id *host);
+/* Returns true if the member is suspected or marked, even if it announces nothing. */
+bool hm_catalog_suspects_member(const struct hm_catalog *catalog, const struct hm_id *host);
 /* Expires suspicions, marks, grace periods and withdrawn virtual hosts. Call this at
  * hm_catalog_deadline(). */
 void hm_catalog_tick(struct hm_catalog *catalog, hm_ms now);

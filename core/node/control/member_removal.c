@@ -208,6 +208,18 @@ static bool has_stopped(const struct hm_node *node, const struct hm_id *id)
     return member && stop && node->now < stop->until && stop->boot >= member->boot;
 }
 
+bool hm_member_removal_is_undecided(const struct hm_node *node, struct hm_report report)
+{
+    if (!node->control.raft) {
+        return false;
+    }
+    const struct hm_id leader = hm_raft_leader(node->control.raft);
+    if (!hm_id_is_none(&leader) || (report.gone && !read_mark(node, &report))) {
+        return false;
+    }
+    return !is_of_former_life(node, &report) && !is_of_stopping(node, &report);
+}
+
 void hm_member_removal_on_report(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message)
 {

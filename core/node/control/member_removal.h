@@ -13,6 +13,8 @@ bool hm_member_removal_holds_brake(const struct hm_node *node);
 /* On the leader, handles an observer's message `report` or `suspect`. Ignores outdated reports. */
 void hm_member_removal_on_report(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message);
+/* Returns true if this is a control node without a leader, and the report is not outdated. */
+bool hm_member_removal_is_undecided(const struct hm_node *node, struct hm_report report);
 /* Returns the value that observers send in the field `joined` of a failure report. The value
  * binds the report to the probed address, because an attacker can give a plain host a false
  * address for a member, and the host would then report that member as failed. */

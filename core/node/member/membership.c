@@ -14,7 +14,8 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
 
-#define REPORT_AGAIN_MS 1000u
+#define REPORT_AGAIN_MS     1000u
+#define UNDECIDED_REPORT_MS 5000u /* how long a report counts without a leader */
 #define RELAYED_GRACE_MAX_S \
     30u /* maximum grace period from an unsigned or third-party announcement */
 
@@ -316,6 +317,19 @@ static void on_suspect(struct hm_node *node, const struct hm_sender *sender,
         hm_member_removal_on_report(
             node, sender, &(struct hm_message){.kind = HM_MSG_suspect, .suspect = *suspect});
     }
+}
+
+/* Without a leader, nothing removes or marks a failed member. A control node that is not a consumer
+ * receives no hints either, so only the reports can keep its listings true. */
+void hm_membership_on_report(struct hm_node *node, const struct hm_sender *sender,
+                             const struct hm_message *message)
+{
+    const struct hm_report *report = &message->report;
+    if (node->catalog && !node->is_consumer && hm_member_removal_is_undecided(node, *report)) {
+        hm_catalog_suspect(node->catalog, &report->target,
+                           report->gone ? node->now + UNDECIDED_REPORT_MS : 0);
+    }
+    hm_member_removal_on_report(node, sender, message);
 }
 
 void hm_membership_on_swim(struct hm_node *node, const struct hm_sender *sender,

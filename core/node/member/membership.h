@@ -11,6 +11,9 @@ void hm_membership_on_member_removed(struct hm_node *node, const struct hm_id *i
                                      const struct hm_name *name, enum hm_message_kind kind);
 void hm_membership_on_swim(struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_message *message);
+/* Handles an observer's message `report`. */
+void hm_membership_on_report(struct hm_node *node, const struct hm_sender *sender,
+                             const struct hm_message *message);
 /* Handles the message `stopping` from a member that is stopping, or the message `member_stops`,
  * with which another node relays that announcement. */
 void hm_membership_on_stopping(struct hm_node *node, const struct hm_sender *sender,

@@ -1,5 +1,6 @@
 #include "core/node/queries/member_listing.h"
 
+#include "core/node/catalog/catalog.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/queries/listing_queue.h"
 #include "core/node/runtime/incoming_requests.h"
@@ -13,6 +14,23 @@
 /* A query for a role with at most this many members does not wait behind large listings, because
  * each announcement waits for such a query. */
 #define SHORT_LIST_MAX 256u
+
+/* A node probes only a few members. Its catalog has what the observers of the others report. */
+static unsigned find_liveness(const struct hm_node *node, const struct hm_id *id)
+{
+    switch (hm_swim_state(&node->swim, id)) {
+    case HM_SWIM_STATE_SUSPECT:
+    case HM_SWIM_STATE_GONE:
+        return HM_MEMBER_IS_SUSPECT;
+    case HM_SWIM_STATE_STOPPING:
+        return HM_MEMBER_IS_STOPPING;
+    default:
+        break;
+    }
+    bool is_suspect = node->catalog && !hm_id_equal(id, &node->id) &&
+                      hm_catalog_suspects_member(node->catalog, id);
+    return is_suspect ? HM_MEMBER_IS_SUSPECT : HM_MEMBER_IS_ALIVE;
+}
 
 static struct hm_bytes member_state(const struct hm_node *node, const struct hm_id *requester,
                                     const struct hm_member *member, struct hm_arena *arena)
@@ -31,19 +49,7 @@ static struct hm_bytes member_state(const struct hm_node *node, const struct hm_
             states |= HM_MEMBER_IS_LEADER;
         }
     }
-    switch (hm_swim_state(&node->swim, &member->id)) {
-    case HM_SWIM_STATE_SUSPECT:
-    case HM_SWIM_STATE_GONE:
-        states |= HM_MEMBER_IS_SUSPECT;
-        break;
-    case HM_SWIM_STATE_STOPPING:
-        states |= HM_MEMBER_IS_STOPPING;
-        break;
-    default:
-        states |= HM_MEMBER_IS_ALIVE;
-        break;
-    }
-    return hm_member_states_encode(states, arena);
+    return hm_member_states_encode(states | find_liveness(node, &member->id), arena);
 }
 
 bool hm_member_listing_is_empty(const struct hm_node *node, struct hm_arena *arena,
