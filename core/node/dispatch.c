@@ -49,6 +49,7 @@
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/private_api/host_services.h"
 #include "core/state/authorization/authorization.h"
+#include "core/state/membership/departures.h"
 #include "core/wire/role_request.h"
 #include "core/wire/secret_requests.h"
 
@@ -308,6 +309,36 @@ static enum hm_status refusal_of(const struct hm_request *request, enum hm_statu
     return is_for_role ? HM_UNREACHABLE : status;
 }
 
+static bool misses_role(const struct hm_node *node, const char *role)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_departure *departures;
+    const size_t count = hm_departures_list(&node->view->records, &arena, &departures);
+    return HM_FIND(departures, count, one,
+                   hm_departure_is_missing(one) && hm_departure_has_role(one, role));
+}
+
+/* Refuses a request for a role that no member has. The status is not HM_NOT_FOUND, because the
+ * requested object may exist. */
+static void refuse_absent_role(struct hm_node *node, const struct hm_request *request,
+                               const struct hm_name *role)
+{
+    HM_LOCAL(hm_buf, advice);
+    if (!hm_name_is(role, HM_NGINX_ROLE)) {
+        hm_buf_printf(&advice, "add the role to a machine with `sudo hivemind role add %s`",
+                      role->text);
+    } else if (misses_role(node, HM_NGINX_ROLE)) {
+        hm_buf_append_text(&advice, "start nginx");
+    } else {
+        hm_buf_append_text(&advice, "start nginx. If the cluster never had nginx, install it with "
+                                    "its Hivemind module (see `hivemind help install`), then run "
+                                    "`sudo hivemind init`");
+    }
+    hm_incoming_answer_status(node, request->token, HM_UNREACHABLE,
+                              "no member has the %s role, which this command requires: %s",
+                              role->text, hm_buf_text(&advice));
+}
+
 /* Forwards a request that no local role handles to a node with the role. If no such node is
  * known here, the request goes to a control node, which knows all members. A request is
  * therefore forwarded at most twice. */
@@ -333,16 +364,7 @@ static void forward_to_role(struct hm_node *node, const struct hm_request *reque
                                   "the target node of the request for role %s is not a member",
                                   recipient.role.text);
     } else if (is_forwarded && knows_all) {
-        /* Not HM_NOT_FOUND: the requested object may exist, but no node can answer. */
-        hm_incoming_answer_status(
-            node, request->token, HM_UNREACHABLE,
-            hm_text_is(hm_name_bytes(&recipient.role), HM_NGINX_ROLE)
-                ? "no member has the %s role, which this command requires: start %s. If the "
-                  "cluster never had nginx, install it with "
-                  "its Hivemind module (see `hivemind help install`), then run `sudo hivemind init`"
-                : "no member has the %s role, which this command requires: add the role to a "
-                  "machine with `sudo hivemind role add %s`",
-            recipient.role.text, recipient.role.text);
+        refuse_absent_role(node, request, &recipient.role);
     } else {
         hm_incoming_answer_status(
             node, request->token, refusal_of(request, HM_NOT_FOUND),
