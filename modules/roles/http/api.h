@@ -17,9 +17,10 @@ struct hm_http_api {
      * thread after each change. An answer that was requested since then is valid until the counter
      * is raised again. */
     _Atomic uint64_t changes;
-    _Atomic size_t replies_bytes;           /* total size of the node replies that calls hold */
-    _Atomic size_t site_request_count;      /* requests in progress in sites.c */
-    _Atomic size_t page_site_request_count; /* likewise in page_sites.c */
+    _Atomic size_t replies_bytes;              /* total size of the node replies that calls hold */
+    _Atomic size_t site_request_count;         /* requests in progress in sites.c */
+    _Atomic size_t page_site_request_count;    /* likewise in page_sites.c */
+    _Atomic size_t page_summary_request_count; /* likewise in page_summary.c */
     const struct hm_http_node *node;
     /* hm_module_post */
     bool (*post)(struct hm_module_ctx *ctx, void (*run)(struct hm_module_ctx *, void *),

@@ -1,5 +1,7 @@
 #include "modules/roles/http/headline.h"
 
+#include "modules/roles/http/stopping_hosts.h"
+
 #include <hivemind/json.h>
 
 #include <string.h>
@@ -28,10 +30,24 @@ static const char *find_first_text(const json_t *problems, const char *key)
     return hm_json_text_at(json_array_get(problems, 0), key);
 }
 
+static void mark_first_problems(const json_t *problems, size_t count)
+{
+    for (size_t i = 0; i < count && i < json_array_size(problems); i++) {
+        json_object_set_new(json_array_get(problems, i), "in_headline", json_true());
+    }
+}
+
+static void write_first_title(const json_t *problems, struct hm_buf *out)
+{
+    mark_first_problems(problems, 1);
+    hm_buf_append_text(out, find_first_text(problems, "title"));
+}
+
 /* Appends "a", "a, b and c", "7 services" or "Many services". */
 static void write_services(const json_t *problems, struct hm_buf *out)
 {
     const size_t count = json_array_size(problems);
+    mark_first_problems(problems, NAMED_MAX);
     if (has_value(json_array_get(problems, count - 1), "subject", "")) {
         hm_buf_append_text(out, "Many services"); /* the last problem counts the omitted problems */
         return;
@@ -55,7 +71,7 @@ static void write_outage(const json_t *problems, struct hm_buf *out)
     json_auto_t *down = select_problems(problems, "kind", "service_down");
     bool is_cause = has_value(first, "kind", "no_quorum") || has_value(first, "kind", "role_down");
     if (is_cause || json_array_size(down) == 0) {
-        hm_buf_append_text(out, hm_json_text_at(first, "title"));
+        write_first_title(problems, out);
         return;
     }
     write_services(down, out);
@@ -76,11 +92,21 @@ static bool write_urgent_warning(const json_t *warnings, struct hm_buf *out)
     HM_EACH(kinds, HM_COUNT(kinds), kind) {
         json_auto_t *selected = select_problems(warnings, "kind", *kind);
         if (json_array_size(selected) > 0) {
-            hm_buf_append_text(out, find_first_text(selected, "title"));
+            write_first_title(selected, out);
             return true;
         }
     }
     return false;
+}
+
+/* Returns false for an empty set. */
+static bool write_stopping(json_t *hosts, struct hm_buf *out)
+{
+    if (json_object_size(hosts) == 0) {
+        return false;
+    }
+    hm_stopping_hosts_describe(hosts, out);
+    return true;
 }
 
 /* Returns false if no service is drained. A drain is no problem, so the list does not have it. */
@@ -105,6 +131,7 @@ static bool write_drained(const struct hm_service_survey *survey, struct hm_buf 
 static void write_warnings(const json_t *warnings, size_t service_count, struct hm_buf *out)
 {
     const size_t count = json_array_size(warnings);
+    mark_first_problems(warnings, NAMED_MAX);
     hm_buf_append_text(out,
                        service_count ? "All services are available" : "The cluster is available");
     if (count == 1 && has_value(json_array_get(warnings, 0), "kind", "node_failed")) {
@@ -115,7 +142,8 @@ static void write_warnings(const json_t *warnings, size_t service_count, struct 
 }
 
 enum hm_severity hm_headline_write(const struct hm_cluster_survey *survey, const json_t *problems,
-                                   const char *site_warning, struct hm_buf *out)
+                                   const char *site_warning, json_t *stopping_hosts,
+                                   struct hm_buf *out)
 {
     const size_t service_count = survey->services.service_count;
     if (has_value(json_array_get(problems, 0), "severity", "critical")) {
@@ -128,7 +156,8 @@ enum hm_severity hm_headline_write(const struct hm_cluster_survey *survey, const
     }
     json_auto_t *warnings = select_problems(problems, "severity", "warning");
     bool has_warnings = json_array_size(warnings) > 0;
-    if (write_urgent_warning(warnings, out) || write_drained(&survey->services, out)) {
+    if (write_urgent_warning(warnings, out) || write_stopping(stopping_hosts, out) ||
+        write_drained(&survey->services, out)) {
         return has_warnings ? HM_SEVERITY_WARNING : HM_SEVERITY_INFO;
     }
     if (has_warnings) {

@@ -61,8 +61,7 @@ static void print_instance(struct hm_http_listing *listing, const struct hm_inst
     print_text(&listing->printer, listing->object, text);
     hm_json_printer_add_item(&listing->printer, hm_json_number(instance->addr.port));
     hm_buf_clear(text);
-    bool works = instance->served && instance->rank != HM_RANK_NONE &&
-                 hm_condition_is_working(hm_instance_facts_of_view(instance).condition);
+    bool works = hm_instance_view_works(instance);
     bool fails_check = !instance->passing && instance->health != HM_HEALTH_PASSING;
     hm_buf_printf(text, "%u %s %d %d ", instance->weight / HM_SHOW_WEIGHT_UNIT,
                   hm_severity_name(hm_severity_of_instance(instance)), works, fails_check);

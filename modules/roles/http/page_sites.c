@@ -1,4 +1,5 @@
 /* GET /ui/sites: the sites with their states, for the web UI. */
+#include "core/wire/traffic_requests.h"
 #include "modules/roles/http/api.h"
 #include "modules/roles/http/route_table.h"
 #include "modules/roles/http/site_certificates.h"
@@ -16,8 +17,16 @@ static constexpr size_t SITES_MAX = 5000;
 /* Each request holds the list of all sites. */
 static constexpr size_t REQUESTS_MAX = 16;
 static constexpr uint32_t NGINX_TIMEOUT_MS = 2000;
+/* After this time, the errors of the remaining services count for all their sites. */
+static constexpr uint32_t FIGURES_MS = 3000;
 
-enum stage : uint8_t { STAGE_INVENTORY, STAGE_SURVEY, STAGE_CERTIFICATES };
+enum stage : uint8_t {
+    STAGE_INVENTORY,
+    STAGE_SURVEY,
+    STAGE_FIGURES,
+    STAGE_INSTANCES,
+    STAGE_CERTIFICATES
+};
 
 struct sites_request {
     struct hm_http_api *api;
@@ -26,12 +35,15 @@ struct sites_request {
     const struct hm_listed_site *detailed; /* null: the request is for all sites */
     struct hm_cluster_survey survey;
     struct hm_site_report report;
+    json_t *failing; /* the services whose figures are still to be read, in order */
+    hm_ms figures_until;
 };
 
 static void free_request(void *own)
 {
     struct sites_request *request = own;
     request->api->page_site_request_count--;
+    json_decref(request->failing);
     hm_site_report_fini(&request->report);
     hm_cluster_survey_fini(&request->survey);
     hm_site_operation_fini(&request->operation);
@@ -82,7 +94,7 @@ static void add_page(struct hm_http_call *call, const struct hm_instances_reply 
     hm_site_report_add_page(&request->report, page);
 }
 
-static void continue_survey(struct hm_http_call *call, const struct hm_message *reply)
+static void continue_instances(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct sites_request *request = call->own;
     if (!hm_http_survey_continue(call, reply, &request->survey, add_page)) {
@@ -104,6 +116,43 @@ static void continue_survey(struct hm_http_call *call, const struct hm_message *
     respond_sites(call);
 }
 
+static void continue_figures(struct hm_http_call *call, const struct hm_message *reply)
+{
+    struct sites_request *request = call->own;
+    if (reply) {
+        if (reply->kind == HM_MSG_answer && reply->answer.status == HM_OK) {
+            hm_site_report_add_figures(&request->report,
+                                       json_string_value(json_array_get(request->failing, 0)),
+                                       reply->answer.data);
+        }
+        json_array_remove(request->failing, 0);
+    }
+    const char *service = json_string_value(json_array_get(request->failing, 0));
+    if (service && hm_now_ms() < request->figures_until) {
+        HM_LOCAL(hm_buf, body);
+        hm_buf_printf(&body, "%d %s", HM_TRAFFIC_LIMIT_MAX, service);
+        hm_http_query_role(call, "control", HM_TRAFFIC_REQUEST_FIGURES, hm_buf_view(&body),
+                           HM_TRAFFIC_WAIT_MS);
+        return;
+    }
+    request->stage = STAGE_INSTANCES;
+    hm_cluster_survey_turn_to_instances(&request->survey);
+    continue_instances(call, nullptr);
+}
+
+static void continue_survey(struct hm_http_call *call, const struct hm_message *reply)
+{
+    struct sites_request *request = call->own;
+    if (!hm_http_survey_continue(call, reply, &request->survey, nullptr)) {
+        return;
+    }
+    hm_site_report_prepare(&request->report, &request->survey);
+    request->failing = hm_site_report_list_failing(&request->report);
+    request->figures_until = hm_now_ms() + FIGURES_MS;
+    request->stage = STAGE_FIGURES;
+    continue_figures(call, nullptr);
+}
+
 static void use_inventory(struct hm_http_call *call)
 {
     struct sites_request *request = call->own;
@@ -119,6 +168,8 @@ static void use_inventory(struct hm_http_call *call)
     }
     hm_site_report_init(&request->report, inventory, request->detailed);
     request->stage = STAGE_SURVEY;
+    request->survey.part = HM_SURVEY_BEFORE_INSTANCES;
+    request->survey.skips_stopping_roles = true;
     continue_survey(call, nullptr);
 }
 
@@ -164,6 +215,10 @@ static void get_page_sites(struct hm_http_call *call, const struct hm_message *r
         continue_inventory(call, reply);
     } else if (request->stage == STAGE_SURVEY) {
         continue_survey(call, reply);
+    } else if (request->stage == STAGE_FIGURES) {
+        continue_figures(call, reply);
+    } else if (request->stage == STAGE_INSTANCES) {
+        continue_instances(call, reply);
     } else {
         if (reply->kind == HM_MSG_answer && reply->answer.status == HM_OK) {
             request->report.certificates = hm_site_certificates_read(reply->answer.data);

@@ -7,11 +7,15 @@
 #include "modules/roles/http/api.h"
 #include "modules/roles/http/headline.h"
 #include "modules/roles/http/route_table.h"
+#include "modules/roles/http/stopping_hosts.h"
 #include "modules/roles/http/survey_request.h"
 #include "modules/sites/files/site_operation.h"
 
 #include <hivemind/json.h>
 #include <hivemind/system.h>
+
+/* Each request holds the list of all members while it waits for the instances. */
+static constexpr size_t REQUESTS_MAX = 64;
 
 /* ---- the quorum ---- */
 
@@ -85,6 +89,24 @@ static json_t *list_paused_services(json_t *pauses, json_t *services)
     return names;
 }
 
+/* Returns the stopping hosts, and a sentence for each service that has no other working instance.
+ * Also adds those services to `services`. */
+static json_t *describe_stopping(const struct hm_stopping_report *report, json_t *services)
+{
+    json_t *sentences = json_object();
+    const char *name;
+    json_t *hosts;
+    json_object_foreach(report->services, name, hosts) {
+        if (json_is_object(hosts)) {
+            HM_LOCAL(hm_buf, sentence);
+            hm_stopping_hosts_describe(hosts, &sentence);
+            json_object_set_new(sentences, name, hm_json_text(hm_buf_view(&sentence)));
+            raise_service(services, name, HM_SEVERITY_INFO);
+        }
+    }
+    return json_pack("{s:O, s:o}", "hosts", report->hosts, "services", sentences);
+}
+
 /* Also adds to `services` what the services have lost with the node. */
 static json_t *describe_missing_node(const struct hm_service_survey *survey,
                                      const struct hm_failed_node *node, uint64_t now_ms,
@@ -129,7 +151,9 @@ static json_t *list_missing_nodes(struct hm_cluster_survey *survey, uint64_t now
 /* ---- the route ---- */
 
 struct summary_request {
+    struct hm_http_api *api;
     struct hm_cluster_survey survey;
+    struct hm_stopping_report stopping;
     bool reads_sites; /* the survey is complete, and has found no nginx */
     struct hm_site_operation sites;
 };
@@ -137,6 +161,8 @@ struct summary_request {
 static void free_request(void *own)
 {
     struct summary_request *request = own;
+    request->api->page_summary_request_count--;
+    hm_stopping_report_fini(&request->stopping);
     hm_cluster_survey_fini(&request->survey);
     hm_site_operation_fini(&request->sites);
 }
@@ -161,18 +187,22 @@ static void respond_summary(struct hm_http_call *call)
     HM_LOCAL(hm_buf, headline);
     const uint64_t now_ms = hm_wall_ms();
     json_t *problems = hm_cluster_problems_list(survey, now_ms);
-    enum hm_severity severity =
-        hm_headline_write(survey, problems, describe_unserved_sites(&request->sites), &headline);
+    json_auto_t *needed_hosts = hm_stopping_report_list_needed(&request->stopping, survey);
+    enum hm_severity severity = hm_headline_write(
+        survey, problems, describe_unserved_sites(&request->sites), needed_hosts, &headline);
     json_t *services = json_object();
     add_service_problems(problems, services);
     json_t *missing = list_missing_nodes(survey, now_ms, services);
+    json_t *stopping = describe_stopping(&request->stopping, services);
     json_t *paused = list_paused_services(survey->pauses, services);
     hm_http_respond(call, 200,
-                    json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o}", "severity",
+                    json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "severity",
                               hm_severity_name(severity), "headline",
                               hm_json_text(hm_buf_view(&headline)), "problems", problems, "quorum",
                               describe_quorum(survey), "services", services, "missing", missing,
-                              "paused", paused));
+                              "paused", paused, "pauses",
+                              survey->pauses ? json_incref(survey->pauses) : json_object(),
+                              "stopping", stopping));
 }
 
 static void read_sites(struct hm_http_call *call)
@@ -190,13 +220,45 @@ static void add_page(struct hm_http_call *call, const struct hm_instances_reply 
 {
     struct summary_request *request = call->own;
     hm_service_survey_add_page(&request->survey.services, page);
+    hm_stopping_report_add_page(&request->stopping, page);
+}
+
+/* Returns false after it has refused the request. */
+static bool start_request(struct hm_http_call *call)
+{
+    if (call->api->page_summary_request_count == REQUESTS_MAX) {
+        hm_http_refuse(call, 429, "too many concurrent requests for /ui/summary; retry later");
+        return false;
+    }
+    struct summary_request *request = hm_arena_alloc(&call->arena, 1, sizeof *request);
+    request->api = call->api;
+    request->api->page_summary_request_count++;
+    request->survey.part = HM_SURVEY_BEFORE_INSTANCES;
+    request->survey.skips_stopping_roles = true;
+    call->own = request;
+    call->free_user_data = free_request;
+    return true;
+}
+
+/* Returns true when both parts of the survey are complete. */
+static bool continue_survey(struct hm_http_call *call, const struct hm_message *reply)
+{
+    struct summary_request *request = call->own;
+    if (!hm_http_survey_continue(call, reply, &request->survey, add_page)) {
+        return false;
+    }
+    if (request->survey.part == HM_SURVEY_INSTANCES) {
+        return true;
+    }
+    hm_stopping_report_init(&request->stopping, &request->survey.members);
+    hm_cluster_survey_turn_to_instances(&request->survey);
+    return hm_http_survey_continue(call, nullptr, &request->survey, add_page);
 }
 
 static void get_page_summary(struct hm_http_call *call, const struct hm_message *reply)
 {
-    if (!reply) {
-        call->own = hm_arena_alloc(&call->arena, 1, sizeof(struct summary_request));
-        call->free_user_data = free_request;
+    if (!call->own && !start_request(call)) {
+        return;
     }
     struct summary_request *request = call->own;
     if (reply && request->reads_sites) {
@@ -205,7 +267,7 @@ static void get_page_summary(struct hm_http_call *call, const struct hm_message 
         read_sites(call);
         return;
     }
-    if (!hm_http_survey_continue(call, reply, &request->survey, add_page)) {
+    if (!continue_survey(call, reply)) {
         return;
     }
     request->reads_sites = hm_cluster_survey_has_quorum(&request->survey) &&
@@ -229,7 +291,8 @@ const struct hm_http_route hm_http_get_page_summary = {
     .answer =
         "{\"severity\": \"ok\", \"headline\": \"Healthy: 1 service\", \"problems\": [], "
         "\"quorum\": {\"voters\": 1, \"reachable\": 1, \"tolerated_failures\": 0, \"leader\": "
-        "\"a\"}, \"services\": {}, \"missing\": [], \"paused\": []}",
-    .varying = "services",
+        "\"a\"}, \"services\": {}, \"missing\": [], \"paused\": [], \"pauses\": {}, "
+        "\"stopping\": {\"hosts\": {}, \"services\": {}}}",
+    .varying = "services pauses hosts",
     .nullable = "quorum tolerated_failures leader",
 };

@@ -20,6 +20,12 @@ enum hm_severity hm_severity_parse(const char *name)
     return found ? (enum hm_severity)(found - names) : HM_SEVERITY_WARNING;
 }
 
+bool hm_instance_view_works(const struct hm_instance_view *instance)
+{
+    return instance->served && instance->rank != HM_RANK_NONE &&
+           hm_condition_is_working(hm_instance_facts_of_view(instance).condition);
+}
+
 enum hm_severity hm_severity_of_instance(const struct hm_instance_view *instance)
 {
     switch (hm_instance_facts_of_view(instance).condition) {

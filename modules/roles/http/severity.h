@@ -15,6 +15,8 @@ enum hm_severity : uint8_t {
 const char *hm_severity_name(enum hm_severity severity);
 /* Returns the severity with this name. An unknown name is a warning. */
 enum hm_severity hm_severity_parse(const char *name);
+/* Returns true if the instance makes its service available. */
+bool hm_instance_view_works(const struct hm_instance_view *instance);
 enum hm_severity hm_severity_of_instance(const struct hm_instance_view *instance);
 /* Returns the severity of a service or a site. An unknown verdict is a warning. */
 enum hm_severity hm_severity_of_verdict(enum hm_verdict verdict, enum hm_cause cause);

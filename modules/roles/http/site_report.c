@@ -3,7 +3,9 @@
 #include "core/programs/hivemind/output/json.h"
 #include "core/programs/hivemind/problems/paused_services.h"
 #include "core/service/availability_text.h"
+#include "modules/roles/http/erring_instances.h"
 #include "modules/roles/http/site_certificates.h"
+#include "modules/roles/http/stopping_hosts.h"
 
 #include <hivemind/json.h>
 
@@ -13,8 +15,8 @@ static constexpr size_t INSTANCES_MAX = 200; /* listed for each service of a sit
 
 /* ---- the services of the sites ---- */
 
-static struct hm_service_availability *find_service(const struct hm_site_report *report,
-                                                    const struct hm_name *name)
+static struct hm_used_service *find_service(const struct hm_site_report *report,
+                                            const struct hm_name *name)
 {
     const json_t *position = json_object_get(report->service_positions, hm_name_lower(name).text);
     return position ? &report->services[json_integer_value(position)] : nullptr;
@@ -26,16 +28,18 @@ static void add_use(struct hm_site_report *report, const struct hm_name_rules *r
     if (!find_service(report, name)) {
         json_object_set_new_nocheck(report->service_positions, hm_name_lower(name).text,
                                     hm_json_number(report->service_count));
-        HM_APPEND(report->services, report->service_count) = (struct hm_service_availability){};
+        HM_APPEND(report->services, report->service_count) =
+            (struct hm_used_service){.stopping_hosts = json_object()};
     }
-    struct hm_service_availability *service = find_service(report, name);
+    struct hm_used_service *service = find_service(report, name);
     const struct hm_destination destination = hm_name_rules_destination(rules, name);
-    if (destination.traits & HM_SITE_DECLARED) {
-        hm_service_availability_declare(service, rules->site.name,
-                                        destination.name.size ? HM_SITE_ROLE_SITE
-                                                              : HM_SITE_ROLE_ROUTE);
+    const enum hm_site_role role = destination.name.size ? HM_SITE_ROLE_SITE : HM_SITE_ROLE_ROUTE;
+    HM_EACH(service->selections, HM_COUNT(service->selections), selection) {
+        if (destination.traits & HM_SITE_DECLARED) {
+            hm_service_availability_declare(selection, rules->site.name, role);
+        }
+        hm_service_availability_grant(selection, rules->site.name, destination.traits);
     }
-    hm_service_availability_grant(service, rules->site.name, destination.traits);
     if (hm_bytes_equal(rules->site.name, report->detailed.site.name)) {
         json_object_set_new_nocheck(report->instances, hm_name_lower(name).text,
                                     json_pack("{s:[], s:i}", "listed", "omitted", 0));
@@ -76,10 +80,19 @@ void hm_site_report_init(struct hm_site_report *report, const struct hm_site_inv
     }
 }
 
+static void free_service(struct hm_used_service *service)
+{
+    HM_EACH(service->selections, HM_COUNT(service->selections), selection) {
+        hm_service_availability_fini(selection);
+    }
+    json_decref(service->stopping_hosts);
+    json_decref(service->erring_addresses);
+}
+
 void hm_site_report_fini(struct hm_site_report *report)
 {
-    HM_FREE_ALL(report->services, report->service_count, service,
-                hm_service_availability_fini(service));
+    HM_FREE_ALL(report->services, report->service_count, service, free_service(service));
+    json_decref(report->stopping_hosts);
     json_decref(report->guards);
     json_decref(report->service_positions);
     json_decref(report->instances);
@@ -90,6 +103,50 @@ void hm_site_report_fini(struct hm_site_report *report)
 }
 
 /* ---- the state of the cluster ---- */
+
+void hm_site_report_prepare(struct hm_site_report *report, const struct hm_cluster_survey *survey)
+{
+    const struct hm_bytes errors = survey->service_errors;
+    report->stopping_hosts = hm_stopping_hosts_list(&survey->members);
+    report->errors =
+        errors.size ? json_loadb((const char *)errors.data, errors.size, 0, nullptr) : nullptr;
+}
+
+json_t *hm_site_report_list_failing(const struct hm_site_report *report)
+{
+    const json_t *wanted =
+        report->detailed.site.name.size ? report->instances : report->service_positions;
+    json_t *names = json_array();
+    const char *name;
+    json_t *versions;
+    json_object_foreach(json_object_get(report->errors, "failing"), name, versions) {
+        if (json_object_get(wanted, name)) {
+            json_array_append_new(names, json_string(name));
+        }
+    }
+    return names;
+}
+
+void hm_site_report_add_figures(struct hm_site_report *report, const char *service,
+                                struct hm_bytes reply)
+{
+    const struct hm_name name = hm_name_of(service);
+    find_service(report, &name)->erring_addresses = hm_erring_instances_read(reply);
+}
+
+static json_t *describe_instance(const struct hm_site_report *report,
+                                 const struct hm_instance_view *instance)
+{
+    enum hm_severity severity = hm_severity_of_instance(instance);
+    struct hm_bytes reason = instance->reason;
+    if (severity == HM_SEVERITY_OK && hm_host_set_has(report->stopping_hosts, &instance->host)) {
+        severity = HM_SEVERITY_INFO;
+        reason = hm_bytes_of_text("the host is stopping");
+    }
+    return json_pack("{s:o, s:o, s:s, s:o}", "host", hm_json_name(&instance->host), "addr",
+                     hm_json_addr(&instance->addr), "severity", hm_severity_name(severity),
+                     "reason", hm_json_text(reason));
+}
 
 static void list_instance(const struct hm_site_report *report,
                           const struct hm_instance_view *instance, bool is_service_declared)
@@ -112,23 +169,36 @@ static void list_instance(const struct hm_site_report *report,
         json_integer_set(omitted, json_integer_value(omitted) + 1);
         return;
     }
-    json_array_append_new(listed,
-                          json_pack("{s:o, s:o, s:s, s:o}", "host", hm_json_name(&instance->host),
-                                    "addr", hm_json_addr(&instance->addr), "severity",
-                                    hm_severity_name(hm_severity_of_instance(instance)), "reason",
-                                    hm_json_text(instance->reason)));
+    json_array_append_new(listed, describe_instance(report, instance));
+}
+
+static void add_instance(const struct hm_site_report *report, struct hm_used_service *service,
+                         const struct hm_instance_view *instance)
+{
+    const struct hm_instance_facts facts = hm_instance_facts_of_view(instance);
+    struct hm_split split;
+    (void)hm_split_read(instance->split, &split, nullptr);
+    hm_service_availability_add(&service->selections[HM_INSTANCES_ALL], &facts, &split);
+    if (hm_erring_instances_have(service->erring_addresses, instance)) {
+        hm_service_availability_add(&service->selections[HM_INSTANCES_ERRING], &facts, &split);
+    }
+    if (json_object_size(report->stopping_hosts) == 0) {
+        return;
+    }
+    if (!hm_host_set_has(report->stopping_hosts, &instance->host)) {
+        hm_service_availability_add(&service->selections[HM_INSTANCES_STAYING], &facts, &split);
+    } else if (hm_instance_view_works(instance)) {
+        hm_host_set_add(service->stopping_hosts, &instance->host);
+    }
 }
 
 void hm_site_report_add_page(struct hm_site_report *report, const struct hm_instances_reply *page)
 {
     HM_EACH(page->instances, page->instances_count, instance) {
-        struct hm_service_availability *service = find_service(report, &instance->service);
+        struct hm_used_service *service = find_service(report, &instance->service);
         if (service) {
-            const struct hm_instance_facts facts = hm_instance_facts_of_view(instance);
-            struct hm_split split;
-            (void)hm_split_read(instance->split, &split, nullptr);
-            hm_service_availability_add(service, &facts, &split);
-            list_instance(report, instance, service->is_declared);
+            add_instance(report, service, instance);
+            list_instance(report, instance, service->selections[HM_INSTANCES_ALL].is_declared);
         }
     }
 }
@@ -136,22 +206,51 @@ void hm_site_report_add_page(struct hm_site_report *report, const struct hm_inst
 void hm_site_report_add_survey(struct hm_site_report *report, struct hm_cluster_survey *survey,
                                uint64_t now_ms)
 {
-    const struct hm_bytes errors = survey->service_errors;
     report->proxies = hm_proxy_state_find(survey, now_ms);
     report->has_instances = !survey->errors[HM_SURVEY_SERVICES];
     report->pauses = json_incref(survey->pauses);
-    report->errors =
-        errors.size ? json_loadb((const char *)errors.data, errors.size, 0, nullptr) : nullptr;
 }
 
 /* ---- states ---- */
 
-/* The texts are static. */
+/* The texts are static, and the report owns the JSON values. */
 struct state {
     enum hm_severity severity;
     const char *text;
     const char *reason;
+    const json_t *pause;    /* the cause of the state "paused" */
+    json_t *stopping_hosts; /* the cause of the state "stopping", in place of `reason` */
 };
+
+static struct hm_availability evaluate_site(const struct hm_used_service *service,
+                                            enum hm_instance_selection selection,
+                                            struct hm_bytes site)
+{
+    return hm_service_availability_of(&service->selections[selection], site);
+}
+
+static bool has_errors(const struct hm_site_report *report, const struct hm_name *name,
+                       struct hm_bytes site)
+{
+    if (!json_object_get(json_object_get(report->errors, "failing"), hm_name_lower(name).text)) {
+        return false;
+    }
+    const struct hm_used_service *service = find_service(report, name);
+    return !service->erring_addresses ||
+           evaluate_site(service, HM_INSTANCES_ERRING, site).best_rank != HM_RANK_NONE;
+}
+
+/* For a site that works. Returns true if all its working instances are on stopping hosts. */
+static bool is_stopping(const struct hm_used_service *service, struct hm_bytes site)
+{
+    return json_object_size(service->stopping_hosts) > 0 &&
+           evaluate_site(service, HM_INSTANCES_STAYING, site).verdict == HM_VERDICT_UNAVAILABLE;
+}
+
+static struct state judge_stopping(const struct hm_used_service *service)
+{
+    return (struct state){HM_SEVERITY_INFO, "stopping", .stopping_hosts = service->stopping_hosts};
+}
 
 static struct state judge_service(const struct hm_site_report *report,
                                   const struct hm_name_rules *rules, const struct hm_name *name)
@@ -159,13 +258,17 @@ static struct state judge_service(const struct hm_site_report *report,
     if (!report->has_instances) {
         return (struct state){HM_SEVERITY_WARNING, "unknown", "cannot list the instances"};
     }
+    const struct hm_used_service *service = find_service(report, name);
     const struct hm_availability result =
-        hm_service_availability_of(find_service(report, name), rules->site.name);
+        evaluate_site(service, HM_INSTANCES_ALL, rules->site.name);
     enum hm_severity severity = hm_severity_of_verdict(result.verdict, result.cause);
     if (result.verdict == HM_VERDICT_UNAVAILABLE) {
         return (struct state){severity, "unavailable", hm_cause_text(result.cause)};
     }
-    if (json_object_get(json_object_get(report->errors, "failing"), hm_name_lower(name).text)) {
+    if (is_stopping(service, rules->site.name)) {
+        return judge_stopping(service);
+    }
+    if (has_errors(report, name, rules->site.name)) {
         return (struct state){HM_SEVERITY_WARNING, "errors", "the service returns errors"};
     }
     if (result.verdict == HM_VERDICT_FALLBACK) {
@@ -177,9 +280,9 @@ static struct state judge_service(const struct hm_site_report *report,
 static struct state judge_pause(const json_t *pause, const char *reason)
 {
     if (hm_paused_service_is_overdue(pause)) {
-        return (struct state){HM_SEVERITY_CRITICAL, "paused", "the planned end has passed"};
+        return (struct state){HM_SEVERITY_CRITICAL, "paused", "the planned end has passed", pause};
     }
-    return (struct state){HM_SEVERITY_WARNING, "paused", reason};
+    return (struct state){HM_SEVERITY_WARNING, "paused", reason, pause};
 }
 
 static struct state judge_backend(const struct hm_site_report *report,
@@ -204,11 +307,15 @@ static struct state judge_backend(const struct hm_site_report *report,
     if (!has_login_service || !report->has_instances || state.severity == HM_SEVERITY_CRITICAL) {
         return state;
     }
+    const struct hm_used_service *login_service = find_service(report, &login->service);
     const struct hm_availability result =
-        hm_service_availability_of(find_service(report, &login->service), site->name);
+        evaluate_site(login_service, HM_INSTANCES_ALL, site->name);
     if (result.verdict == HM_VERDICT_UNAVAILABLE) {
         return (struct state){HM_SEVERITY_CRITICAL, "login unavailable",
                               hm_cause_text(result.cause)};
+    }
+    if (state.severity == HM_SEVERITY_OK && is_stopping(login_service, site->name)) {
+        return judge_stopping(login_service);
     }
     return state;
 }
@@ -245,20 +352,31 @@ static struct state judge_site(const struct hm_site_report *report,
     if (root.severity != HM_SEVERITY_OK) {
         return root;
     }
+    struct state state = root;
     HM_EACH(rules->site.routes, rules->site.routes_count, route) {
-        if (judge_path(report, rules, route->prefix).severity != HM_SEVERITY_OK) {
+        const struct state path = judge_path(report, rules, route->prefix);
+        if (path.stopping_hosts) {
+            state = path; /* no warning, because the route may still work */
+        } else if (path.severity != HM_SEVERITY_OK) {
             return (struct state){HM_SEVERITY_WARNING, "degraded", "a route does not work fully"};
         }
     }
-    return root;
+    return state;
 }
 
 /* ---- JSON ---- */
 
 static json_t *describe_state(struct state state)
 {
-    return json_pack("{s:s, s:s, s:s}", "severity", hm_severity_name(state.severity), "state",
-                     state.text, "reason", state.reason);
+    HM_LOCAL(hm_buf, reason);
+    if (state.stopping_hosts) {
+        hm_stopping_hosts_describe(state.stopping_hosts, &reason);
+    } else {
+        hm_buf_append_text(&reason, state.reason);
+    }
+    return json_pack("{s:s, s:s, s:s, s:o?}", "severity", hm_severity_name(state.severity), "state",
+                     state.text, "reason", hm_buf_text(&reason), "pause",
+                     json_deep_copy(state.pause));
 }
 
 static json_t *describe_path(const struct hm_site_report *report, const struct hm_name_rules *rules,
@@ -285,6 +403,9 @@ static json_t *describe_path(const struct hm_site_report *report, const struct h
         json_array_append_new(users, hm_json_text(user.name));
     }
     json_object_set_new(json, "users", users);
+    json_object_set_new(json, "denied",
+                        site->options.deny.size ? hm_site_allow_to_json(site->options.deny)
+                                                : json_array());
     return json;
 }
 

@@ -40,6 +40,14 @@ static bool is_member(const struct hm_cluster_survey *survey)
     return hm_node_conditions_read(&survey->status) & HM_NODE_IS_MEMBER;
 }
 
+static bool can_query_role(const struct hm_cluster_survey *survey, const char *role)
+{
+    return HM_FIND(survey->members.members, survey->members.members_count, view,
+                   hm_member_has_role(&view->member, role) &&
+                       !(survey->skips_stopping_roles &&
+                         hm_member_states_have(view->state, HM_MEMBER_IS_STOPPING)));
+}
+
 static bool make_role_query(const struct hm_cluster_survey *survey, struct hm_message *query)
 {
     if (survey->module_index == survey->modules->count) {
@@ -47,7 +55,7 @@ static bool make_role_query(const struct hm_cluster_survey *survey, struct hm_me
     }
     const struct hm_control_hooks *hooks = survey->modules->items[survey->module_index].hooks;
     bool has_query = hooks->role && hooks->problems && hooks->problems->report;
-    if (!has_query || !hm_cluster_survey_has_role(survey, hooks->role)) {
+    if (!has_query || !can_query_role(survey, hooks->role)) {
         return false;
     }
     *query = HM_MSG(role_call, .role = hm_name_of(hooks->role), .number = hooks->problems->request,
@@ -72,11 +80,18 @@ static bool reveals_only_warnings(enum hm_survey_step step)
     return step == HM_SURVEY_TOKENS || step == HM_SURVEY_SPLITS || step == HM_SURVEY_TRAFFIC;
 }
 
+static bool is_in_part(enum hm_survey_step step, enum hm_survey_part part)
+{
+    bool lists_instances = step == HM_SURVEY_SERVICES || step == HM_SURVEY_SITES;
+    return part == HM_SURVEY_WHOLE || lists_instances == (part == HM_SURVEY_INSTANCES);
+}
+
 /* Returns false if the current step is to be skipped because its query could only time out. */
 static bool make_query(const struct hm_cluster_survey *survey, struct hm_message *query)
 {
     bool reaches_control = survey->control.reporter.size > 0;
-    if (survey->is_for_alerts && reveals_only_warnings(survey->step)) {
+    if (!is_in_part(survey->step, survey->part) ||
+        (survey->is_for_alerts && reveals_only_warnings(survey->step))) {
         return false;
     }
     switch (survey->step) {
@@ -139,6 +154,13 @@ bool hm_cluster_survey_next_query(struct hm_cluster_survey *survey, struct hm_me
         advance_step(survey);
     }
     return survey->step < HM_SURVEY_DONE;
+}
+
+void hm_cluster_survey_turn_to_instances(struct hm_cluster_survey *survey)
+{
+    HM_ASSERT(survey->part == HM_SURVEY_BEFORE_INSTANCES && survey->step == HM_SURVEY_DONE);
+    survey->part = HM_SURVEY_INSTANCES;
+    survey->step = HM_SURVEY_SERVICES;
 }
 
 /* ---- replies ---- */

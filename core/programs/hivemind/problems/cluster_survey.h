@@ -29,6 +29,13 @@ enum hm_survey_step {
     HM_SURVEY_DONE,
 };
 
+/* A caller that judges each instance by the rest of the state runs the survey in two parts. */
+enum hm_survey_part {
+    HM_SURVEY_WHOLE,
+    HM_SURVEY_BEFORE_INSTANCES, /* omits HM_SURVEY_SERVICES and HM_SURVEY_SITES */
+    HM_SURVEY_INSTANCES,        /* has only those steps; see hm_cluster_survey_turn_to_instances */
+};
+
 /* A new survey is all zero, except for `modules`. The result of a step that was skipped or has
  * failed stays zero. */
 struct hm_cluster_survey {
@@ -36,8 +43,10 @@ struct hm_cluster_survey {
     /* Set by the caller: skips the costly queries that reveal only warnings, and tracks the
      * problems (problem_tracking.h). */
     bool is_for_alerts;
-    bool is_for_voters;                     /* see hm_cluster_survey_limit_to_voters */
+    bool skips_stopping_roles; /* set by a caller that reports stopping members itself */
+    bool is_for_voters;        /* see hm_cluster_survey_limit_to_voters */
     const struct hm_control_sides *modules; /* the installed modules; must outlive the survey */
+    enum hm_survey_part part;               /* set by the caller */
     enum hm_survey_step step;
     size_t module_index; /* index of the module that HM_SURVEY_ROLES queries next */
     struct hm_status_reply status;
@@ -66,6 +75,8 @@ struct hm_cluster_survey {
  * members_reply, which is copied. Such a survey needs no `modules`. */
 void hm_cluster_survey_limit_to_voters(struct hm_cluster_survey *survey,
                                        const struct hm_message *reply);
+/* Continues a complete survey of the part HM_SURVEY_BEFORE_INSTANCES with the omitted steps. */
+void hm_cluster_survey_turn_to_instances(struct hm_cluster_survey *survey);
 /* Stores the next query in `query`. Returns false when the survey is complete. */
 bool hm_cluster_survey_next_query(struct hm_cluster_survey *survey, struct hm_message *query);
 /* Copies the reply to the last query. An error, a reply of another kind, or HM_MSG_NONE for a

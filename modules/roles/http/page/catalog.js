@@ -1,5 +1,8 @@
 /* The services and their instances, from GET /ui/services. */
 
+const makeCheckKey = (service, host, port) => `${service.toLowerCase()} ${host} ${port}`;
+const findCheckResult = (service, host, port) => sources.checks.value.get(makeCheckKey(service, host, port)) ?? "";
+
 /* A cluster can have 170,000 instances, so they share the objects for their place and their status. */
 class Instance {
     constructor(service, place, port, status) {
@@ -11,9 +14,10 @@ class Instance {
     get host() { return this.place.host; }
     get addr() { return `${this.place.ip}:${this.port}`; }
     get weight() { return this.status.weight; }
-    get state() { return this.status.state; }
-    get checkResult() { return this.status.failsCheck && sources.checks.value.get(`${this.service} ${this.host} ${this.port}`) || ""; }
-    get reason() { return [this.status.reason, this.checkResult].filter(Boolean).join(": "); }
+    get isStopping() { return this.status.state === "ok" && Boolean(findOwn(sources.summary.value?.stopping?.hosts, this.host.toLowerCase())); }
+    get state() { return this.isStopping ? "rest" : this.status.state; }
+    get checkResult() { return this.status.failsCheck ? findCheckResult(this.service, this.host, this.port) : ""; }
+    get reason() { return [this.status.reason, this.isStopping ? "the host is stopping" : this.checkResult].filter(Boolean).join(": "); }
     toJSON() { return [this.service, this.host, this.addr, this.weight, this.state, this.reason]; }
 }
 
@@ -39,7 +43,7 @@ function readService(values, known) {
         const instance = new Instance(service.name, resolve(values[i], parsePlace), values[i + 1], resolve(values[i + 2], parseStatus));
         service.instances.push(instance);
         service.working += instance.status.works;
-        if (instance.state !== "ok") service.unwell.push(instance);
+        if (instance.status.state !== "ok") service.unwell.push(instance);
     }
     return service;
 }
@@ -76,12 +80,13 @@ async function readCatalog() {
     return sources.services.value + 1;
 }
 
-/* Loads the results of failing checks. The hosts themselves are asked, so this covers only the first and the expanded services. */
+/* Loads the results of failing checks. The hosts themselves are asked, so this covers only the first services, the expanded
+ * services, and the services of the open site. */
 async function readChecks() {
     const failing = cluster.services.filter(service => service.unwell.some(one => one.status.failsCheck))
-        .filter((service, i) => i < FIRST_ROWS.problems || isExpanded(service.name));
+        .filter((service, i) => i < FIRST_ROWS.problems || isExpanded(service.name) || service.sites.includes(view.site.toLowerCase()));
     if (!failing.length && !sources.checks.value.size) return sources.checks.value;
     const results = await Promise.allSettled(failing.map(async service =>
-        (await get(`services/${encodeURIComponent(service.name)}/checks`)).map(({host, port, why}) => [`${service.name} ${host} ${port}`, why])));
+        (await get(`services/${encodeURIComponent(service.name)}/checks`)).map(({host, port, why}) => [makeCheckKey(service.name, host, port), why])));
     return new Map(results.flatMap(result => result.value ?? []));
 }

@@ -46,6 +46,7 @@ function joinServices() {
         service.sites = sitesOf.get(key) ?? [];
         service.total = service.instances.length + service.gone.length;
         service.isPaused = paused.has(key);
+        service.stopping = findOwn(sources.summary.value?.stopping?.services, key);
         const reported = severities.has(key) ? stateOf(severities.get(key)) : service.catalogState;
         service.state = service.isPaused ? reported : worstOf(service.catalogState, reported);
     }

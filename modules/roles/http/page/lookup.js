@@ -1,8 +1,15 @@
 /* Shows what a DNS server answers for the name in the search field, and why (GET /dns/why). */
 
+/* Returns the search in lower case. A URL stands for its host, and needs no scheme if the host has a top-level domain. */
+function parseSearch() {
+    const text = view.find.trim().toLowerCase();
+    const isUrl = /^https?:\/\/\S+$/.test(text) || /^([\w-]+\.)+[a-z][\w-]*(:\d+|(:\d+)?\/\S*)$/.test(text);
+    return isUrl && URL.parse(text.replace(/^(?!https?:)/, "http://"))?.hostname || text;
+}
+
 /* Returns the DNS name in the search field, or "". "why web" stands for that label in the first zone. */
 function parseDomain() {
-    const [, why, text] = view.find.trim().toLowerCase().match(/^(why\s+)?(.*?)[.?\s]*$/s);
+    const [, why, text] = parseSearch().match(/^(why\s+)?(.*?)[.?\s]*$/s);
     const [zone] = sources.zones.value;
     const domain = why && zone && /^[\w-]+$/.test(text) ? `${text}.${zone.zone}` : text;
     return /^[\w-]+(\.[\w-]+)+$/.test(domain) && !/^[\d.]+$/.test(domain) ? domain : "";

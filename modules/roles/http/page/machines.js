@@ -6,7 +6,7 @@ const GROUPS = {
     service: member => [...new Set(instancesOn(member.name).map(one => one.service))].sort().join(" + ") || member.gone?.services.join(" + ") || "none",
 };
 let grouping = "role";
-let cells = [];      // {member, x, y}: centres, in order
+let cells = [];      // {member, x, y, right}: centres, in order, and where each cell ends with its name
 let cellSize = 12;
 let active = -1;     // the cell that has the ring
 
@@ -145,7 +145,7 @@ function showMap() {
             const row = Math.floor(i / block.columns);
             const x = block.x + column * block.cellWidth + (named ? 7 : pitch / 2 + (row % 2) * pitch / 2);
             const y = block.y + block.head + (row + .5) * block.row + (named ? 0 : pitch * .065);
-            cells.push({member, x, y});
+            cells.push({member, x, y, right: x + (named ? named - 7 : pitch / 2)});
             const state = member.mark;
             const opacity = opacityOf(member);
             const slot = sharesStrip(state) ? column : 0;
@@ -194,8 +194,7 @@ function point(index, visible = true) {
 function cellAt(event) {
     const box = $("map").getBoundingClientRect();
     const x = event.clientX - box.left, y = event.clientY - box.top;
-    const named = cluster.members.length <= NAMED_MAX;
-    return cells.findIndex(cell => Math.abs(cell.y - y) <= cellSize * .6 && x >= cell.x - cellSize * .6 && x <= cell.x + (named ? 110 : cellSize * .5));
+    return cells.findIndex(cell => Math.abs(cell.y - y) <= cellSize * .6 && x >= cell.x - cellSize * .6 && x <= cell.right);
 }
 
 /* Up and down go to the nearest cell of the nearest row. */

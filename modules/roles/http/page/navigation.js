@@ -16,7 +16,7 @@ function applyUrl() {
         target = {kind: panel};
     }
     if (view.find !== before.find) sources.lookup.read();
-    if (view.site !== before.site) sources.site.read();
+    if (view.site !== before.site) readSources("site", "checks");
     if (view.traffic.some(one => !before.traffic.includes(one))) sources.traffic.read();
     if (view.service.some(one => !before.service.includes(one))) sources.checks.read();
     show();

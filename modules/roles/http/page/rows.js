@@ -11,13 +11,25 @@ function showMore(list, total) {
     $(`${list}-more`).textContent = left > MORE_ROWS ? `Show ${MORE_ROWS} more of ${left.toLocaleString("en")}` : `Show ${left} more`;
 }
 
-for (const list of Object.keys(FIRST_ROWS)) {
-    $(`${list}-more`).addEventListener("click", () => navigate({more: [...view.more, list]}, {replaces: true}));
+const findRows = list => $({problems: "problems", events: "timeline"}[list] ?? `${list}-list`).children;
+
+/* The button disappears with the last rows, so the first new row takes over the focus. */
+function revealRows(list) {
+    const before = new Set(findRows(list));
+    navigate({more: [...view.more, list]}, {replaces: true});
+    const row = [...findRows(list)].find(one => !before.has(one));
+    if (!row || !$(`${list}-more`).hidden) return;
+    const control = row.querySelector(FOCUSABLE);
+    if (!control) row.tabIndex = -1;
+    (control ?? row).focus();
 }
 
-/* Shows the rows of a table that match the search. A table without such rows is hidden. */
-function showTable(list, rows, {keyOf, textOf, makeCells, note = ""}) {
-    const found = matching(rows, textOf);
+for (const list of Object.keys(FIRST_ROWS)) $(`${list}-more`).addEventListener("click", () => revealRows(list));
+
+/* Shows the rows of a table that match the search. A table without such rows is hidden. The rows in `best` match in any case,
+ * and come first. */
+function showTable(list, rows, {keyOf, textOf, makeCells, note = "", best = []}) {
+    const found = [...new Set([...best, ...matching(rows, textOf)])];
     $(list).hidden = found.length === 0;
     showFreshness(list, sources[list]);
     $(`${list}-count`).textContent = formatShare(found, rows) + note;

@@ -5,7 +5,7 @@ let related = ""; // or this name, which the DNS name in the field belongs to
 
 function readSearch() {
     if ($("find").value !== view.find) $("find").value = view.find;
-    asked = (parseDomain() || view.find).toLowerCase().split(/\s+/).filter(Boolean);
+    asked = (parseDomain() || parseSearch()).split(/\s+/).filter(Boolean);
     related = findRelatedName().toLowerCase();
 }
 

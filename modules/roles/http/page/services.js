@@ -15,9 +15,9 @@ const makeOmittedRows = omitted => omitted > 0 ? [makeNoteRow(`and ${omitted.toL
 
 /* Returns what the row of a service shows. */
 function describeService(service) {
-    const {name, state, isPaused, working, total, sites, gone, instances, unwell} = service;
+    const {name, state, isPaused, stopping, working, total, sites, gone, instances, unwell} = service;
     const dots = [...gone.map(node => describeAbsence(node).state), ...(total > MARKS ? unwell : instances).map(one => one.state)];
-    const row = {name, state, isPaused, working, total, site: sites[0], siteCount: sites.length, split: instances[0]?.status.split,
+    const row = {name, state, isPaused, pause: findPause(name), stopping, working, total, site: sites[0], siteCount: sites.length, split: instances[0]?.status.split,
         dots: dots.sort((a, b) => rank(a) - rank(b)).slice(0, MARKS)};
     if (!isExpanded(name)) return row;
     service.sortedInstances ??= sorted(instances, one => `${rank(one.state)} ${one.host}`);
@@ -45,11 +45,12 @@ function makeServiceDetails({instances, gone, omitted, sites, domains}) {
         ...domains.map(domain => makeNoteRow(link("find", domain, name(`Show how ${domain} resolves`))))];
 }
 
-function updateServiceRow(row, {name: service, state, isPaused, working, total, site, siteCount, split, dots, details}) {
+function updateServiceRow(row, {name: service, state, isPaused, pause, stopping, working, total, site, siteCount, split, dots, details}) {
     const [summary, list] = row.firstChild.children;
-    const remarks = [isPaused && "paused", split && `split ${split}`, site && (siteCount > 1 ? `${site} and ${count(siteCount - 1, "more site")}` : site)].filter(Boolean);
+    const remarks = [isPaused && "paused", ...describePause(pause), stopping, split && `split ${split}`,
+        site && (siteCount > 1 ? `${site} and ${count(siteCount - 1, "more site")}` : site)].filter(Boolean);
     row.firstChild.open = Boolean(details);
-    summary.replaceChildren(mark(state, isPaused ? "paused" : SERVICE_WORDS[state]),
+    summary.replaceChildren(mark(state, isPaused ? "paused" : stopping ? "stopping" : SERVICE_WORDS[state]),
         make("span", {class: "subject"}, make("span", {class: "name"}, name(service)), ...remarks.map(text => make("span", {class: "soft"}, name(text)))),
         make("span", {class: "dots"}, ...dots.map(dot => mark(dot))),
         make("span", {class: `count ${state === "ok" ? "soft" : state}`}, total ? `${working.toLocaleString("en")} of ${total.toLocaleString("en")}` : "none"));

@@ -18,8 +18,35 @@ function makeRules(value) {
     return value.some(one => typeof one === "object") ? make("ul", {}, ...value.map(one => make("li", {}, makeRules(one)))) : name(value.join(", "));
 }
 
+/* Returns the keys of a site or a route for a reader: with removed headers, and without the digests of passwords. */
+function spellOptions(options) {
+    const {response_headers: headers, login} = options;
+    return {...options,
+        ...headers && {response_headers: Object.fromEntries(Object.entries(headers).map(([header, value]) => [header, value || "(removed)"]))},
+        ...login?.users && {login: {users: Object.keys(login.users)}}};
+}
+
+/* The panel shows these keys of GET /sites in other places. A site file does not have them. */
+const DERIVED_KEYS = ["rules_from", "clients", "guards", "guard_warning", "private_name"];
+const listStatedRules = rules => spellOptions(Object.fromEntries(Object.entries(rules).filter(([key]) => !DERIVED_KEYS.includes(key))));
+
+function makeSiteRules({name: site, rules}) {
+    const title = rules.rules_from && rules.rules_from !== site ? ["Rules of ", link("site", rules.rules_from)] : ["Rules"];
+    return make("div", {id: "site-rules"}, make("h3", {}, ...title), makeRules({...listStatedRules(rules), routes: rules.routes?.map(listStatedRules) ?? []}));
+}
+
+/* Returns the site with the result of each failing check in the reason of its instance. */
+function addCheckResultsToSite(site) {
+    const addResult = (service, one) => {
+        const result = one.severity === "ok" ? "" : findCheckResult(service, one.host, one.addr.split(":").at(-1));
+        return {...one, reason: [one.reason, result].filter(Boolean).join(": ")};
+    };
+    return {...site, instances: Object.fromEntries(Object.entries(site.instances).map(([service, {listed, omitted}]) =>
+        [service, {listed: listed.map(one => addResult(service, one)), omitted}]))};
+}
+
 function makePathDetails(site, path) {
-    const {listed, omitted} = Object.hasOwn(site.instances, path.service) ? site.instances[path.service] : {listed: [], omitted: 0};
+    const {listed, omitted} = findOwn(site.instances, path.service) ?? {listed: [], omitted: 0};
     return make("li", {}, makePath(path), path.severity === "ok" ? null : makeState(path),
         make("ul", {class: "instances"}, ...listed.map(one => makeInstanceRow({...one, state: stateOf(one.severity)}, "member")), ...makeOmittedRows(omitted)));
 }
@@ -44,7 +71,7 @@ function makeSiteDetails(site) {
         Address: /^[\w.-]+$/.test(site.name) && make("a", {href: address}, address)}),
         make("div", {class: "columns"},
             make("div", {}, make("h3", {}, "Paths and instances"), make("ul", {id: "site-paths"}, ...site.paths.map(path => makePathDetails(site, path))), makeAccessNote(site)),
-            make("div", {id: "site-rules"}, make("h3", {}, "Rules"), makeRules(site.rules))),
+            makeSiteRules(site)),
         makeLogSearch(site)];
 }
 
@@ -56,7 +83,7 @@ function showSitePanel() {
     const note = isLoaded ? "Site not found." : error ? `Cannot load the site: ${error.message}` : "Loading";
     showFreshness("site", sources.site);
     setParts($("site-title"), name(view.site));
-    fill($("site-details"), [isLoaded && value.site || note], () => 0, () => make("div"),
+    fill($("site-details"), [isLoaded && value.site ? addCheckResultsToSite(value.site) : note], () => 0, () => make("div"),
         (row, site) => row.replaceChildren(...site === note ? [makeRemark(note)] : makeSiteDetails(site)));
 }
 

@@ -4,7 +4,7 @@ const SITE_SOURCES = {declared: "site file", announced: "instance", lost: "reser
 const CLIENT_WORDS = new Map([["any", "any client"], ["none", "no client"]]);
 
 const makeRemark = text => text ? make("div", {class: "soft"}, prose(text)) : null;
-const makeState = ({severity, state, reason}) => make("div", {}, ...markedText(stateOf(severity), state), makeRemark(reason));
+const makeState = ({severity, state, reason, pause}) => make("div", {}, ...markedText(stateOf(severity), state), makeRemark(reason), ...makePauseNotes(pause));
 
 function makeCertificate(certificate) {
     if (!certificate) return make("div", {class: "soft"}, "none");
@@ -13,11 +13,18 @@ function makeCertificate(certificate) {
     return make("div", {}, ...markedText(stateOf(severity), text), makeRemark(root && "private CA"), makeRemark(detail));
 }
 
+/* The rules in the site's panel have all denied networks. */
+function describeClients(clients, denied) {
+    const admitted = clients.map(one => CLIENT_WORDS.get(one) ?? one).join(", ");
+    const omitted = denied.length > DENIED_MAX ? ` and ${count(denied.length - DENIED_MAX, "more network")}` : "";
+    return denied.length ? `${admitted} except ${denied.slice(0, DENIED_MAX).join(", ")}${omitted}` : admitted;
+}
+
 /* The prefix, the backend and the clients of a path. */
-function makePath({prefix, service, strip, redirect, clients, login, users}) {
+function makePath({prefix, service, strip, redirect, clients, denied, login, users}) {
     const backend = redirect ? ["redirect to ", name(redirect)] : [service && link("service", service), strip ? " (without the prefix)" : ""];
     return make("div", {class: "path"}, make("code", {}, name(prefix)), make("span", {}, ...backend),
-        make("span", {}, name(clients.map(one => CLIENT_WORDS.get(one) ?? one).join(", ")),
+        make("span", {}, name(describeClients(clients, denied)),
             ...login ? [", login at ", link("service", login)] : [],
             ...users.length ? [", with the password of ", name(users.join(", "))] : []));
 }
@@ -31,12 +38,19 @@ function makeSiteCells(site) {
         cell("Source", SITE_SOURCES[site.source] ?? site.source), cell("Certificate", makeCertificate(site.certificate))];
 }
 
-const siteText = site => joinWords([site.name, site.state, ...site.paths.flatMap(path => [path.prefix, path.service, path.redirect, path.login, ...path.users, ...path.clients])]);
+const siteText = site => joinWords([site.name, site.state, ...site.paths.flatMap(path => [path.prefix, path.service, path.redirect, path.login, ...path.users, ...path.clients, ...path.denied])]);
 
-/* Rows that need attention come first. */
+/* Returns the site that the search names, or else the nearest wildcard that covers the name, in a list. */
+function findNamedSite(sites) {
+    const labels = asked.length === 1 ? asked[0].split(".") : [];
+    const names = labels.map((_, i) => [...i ? ["*"] : [], ...labels.slice(i)].join("."));
+    return names.flatMap(wanted => sites.filter(site => site.name === wanted)).slice(0, 1);
+}
+
+/* Rows that need attention come first, after the site that the search names. */
 function showSites() {
     const list = sources.sites.value;
     list.sorted ??= sorted(list.sites, one => `${rank(stateOf(one.severity))} ${rank(stateOf(one.certificate?.severity ?? "ok"))} ${one.name}`);
-    showTable("sites", list.sorted, {keyOf: one => one.name, textOf: siteText, makeCells: makeSiteCells,
+    showTable("sites", list.sorted, {keyOf: one => one.name, textOf: siteText, makeCells: makeSiteCells, best: findNamedSite(list.sites),
         note: list.omitted ? `, and ${list.omitted.toLocaleString("en")} not listed` : ""});
 }

@@ -23,11 +23,25 @@ function listFailedRequests() {
 
 const findProblemTarget = kind => ({service: "service", node: "member", site: "site"})[kind.split("_")[0]];
 
+/* The detail of some problems lists the unhealthy instances. If the results of their checks are known, `faults` replaces that detail. */
 function addCheckResults(problem) {
-    const service = findProblemTarget(problem.kind) === "service" && problem.subject ? findService(problem.subject) : null;
-    const results = [...new Set(service?.unwell.map(one => one.checkResult))].filter(Boolean).slice(0, 3);
-    return results.length ? {...problem, detail: `${problem.detail} (${results.join("; ")})`} : problem;
+    const isDown = problem.kind === "service_down" && ["unhealthy", "waiting"].includes(problem.cause);
+    const unwell = (isDown || problem.kind === "service_degraded") && findService(problem.subject)?.unwell || [];
+    const failing = unwell.filter(one => one.state === "bad" || (isDown && one.status.failsCheck));
+    if (!failing.some(one => one.checkResult)) return problem;
+    const faults = failing.slice(0, FAULTS_MAX)
+        .map(({host, port, status, checkResult}) => ({host, text: `, port ${port}: ${status.reason}${checkResult && ` (${checkResult})`}`}));
+    return {...problem, faults, omitted: failing.length - faults.length};
 }
+
+const addPause = problem => ["service_paused", "pause_overdue"].includes(problem.kind) ? {...problem, pause: findPause(problem.subject)} : problem;
+
+function makeProblemDetails({detail, faults, omitted, pause}) {
+    if (!faults) return [make("div", {class: "soft"}, prose(formatTimesIn(detail))), ...makePauseNotes(pause)];
+    return [...faults.map(({host, text}) => make("div", {class: "soft"}, link("member", host), prose(text))), makeRemark(omitted ? `and ${omitted.toLocaleString("en")} more` : "")];
+}
+
+const problemText = ({title, detail, faults = [], pause}) => joinWords([title, detail, ...faults.map(({host, text}) => host + text), ...describePause(pause)]);
 
 /* The title links to its subject. The subject of a site's problem can end with a path. */
 function makeProblemTitle({kind, title, subject}) {
@@ -37,13 +51,15 @@ function makeProblemTitle({kind, title, subject}) {
     return [prose(title.slice(0, at)), link(targetKind, targetKind === "site" ? subject.split("/")[0] : subject, name(subject)), prose(title.slice(at + subject.length))];
 }
 
+/* A search does not hide the problems that explain the headline. */
 function showProblems(problems) {
-    const found = matching(problems.map(addCheckResults), one => joinWords([one.title, one.detail]));
+    const all = problems.map(addCheckResults).map(addPause);
+    const found = asked.length ? [...new Set([...all.filter(one => one.in_headline), ...matching(all, problemText)])] : all;
     showMore("problems", found.length);
     $("problems").hidden = found.length === 0;
     fill($("problems"), found.slice(0, countRows("problems")), one => `${one.kind} ${one.subject} ${one.title}`, () => make("li"), (row, one) => row.replaceChildren(
         mark(stateOf(one.severity), one.severity),
-        make("div", {}, make("b", {}, ...makeProblemTitle(one)), make("div", {class: "soft"}, prose(formatTimesIn(one.detail)))),
+        make("div", {}, make("b", {}, ...makeProblemTitle(one)), ...makeProblemDetails(one)),
         ...one.command ? [command(one.command, one.node)] : []));
 }
 
@@ -58,6 +74,18 @@ function chooseHeadline(failures) {
     if (failures.length && (!summary.value || summary.value.severity === "ok")) return {state: stateOf(failures[0].severity), text: failures[0].title};
     return summary.value ? {state: stateOf(summary.value.severity), text: formatTimesIn(summary.value.headline)} : {state: "rest", text: "Loading cluster status"};
 }
+
+/* The header stays on the screen when the headline does not. */
+function showHeaderState({state, text}) {
+    if ($("state").title === text && $("state").firstChild?.classList.contains(state)) return;
+    $("state").title = text;
+    $("state").replaceChildren(...markedText(state, text));
+}
+
+$("state").addEventListener("click", event => {
+    event.preventDefault();
+    $("verdict").scrollIntoView();
+});
 
 const ICON_COLORS = {bad: "%23d93a2f", doubt: "%23e09a1a", rest: "%237b8794", ok: "%232b7a61"};
 
@@ -92,9 +120,10 @@ function showFacts() {
 
 function showSummary() {
     const failures = listFailedRequests();
-    const problems = [...failures, ...sources.summary.value?.problems ?? []];
+    const problems = [...failures.map(one => ({...one, in_headline: true})), ...sources.summary.value?.problems ?? []];
     const headline = chooseHeadline(failures);
     if ($("verdict").textContent !== headline.text) $("verdict").textContent = headline.text;
+    showHeaderState(headline);
     showTab(headline, problems);
     showProblems(problems);
     showFacts();

@@ -28,6 +28,9 @@ const joinWords = words => words.join(" ").toLowerCase();
 
 const ipOf = addr => addr.replace(/:\d+$/, "").replace(/^\[|\]$/g, "");
 
+/* For an object whose keys are names from the cluster, such as "constructor". `object` may be absent. */
+const findOwn = (object, key) => object && Object.hasOwn(object, key) ? object[key] : undefined;
+
 function addTo(map, key, value) {
     if (map.has(key)) map.get(key).push(value);
     else map.set(key, [value]);

@@ -53,7 +53,7 @@ def make_site(name, *paths, severity="ok", state="available", certificate=None):
     """A path is (prefix, service, clients)."""
     states = {"severity": severity, "state": state, "reason": ""}
     return {"name": name, "source": "declared", "private_name": False, "guard_warning": "", "certificate": certificate, **states, "rules": {"name": name}, "instances": {},
-            "paths": [{"prefix": prefix, "service": service, "strip": False, "redirect": "", "clients": [clients], "login": "", "users": [], **states}
+            "paths": [{"prefix": prefix, "service": service, "strip": False, "redirect": "", "clients": [clients], "denied": [], "login": "", "users": [], **states}
                       for prefix, service, clients in paths]}
 
 

@@ -3,9 +3,11 @@
 #include "core/programs/hivemind/problems/cluster_problems.h"
 #include "core/wire/feature.h"
 #include "modules/commands/nginx/certificate_problems.h"
+#include "modules/roles/http/erring_instances.h"
 #include "modules/roles/http/headline.h"
 #include "modules/roles/http/site_certificates.h"
 #include "modules/roles/http/site_report.h"
+#include "modules/roles/http/stopping_hosts.h"
 #include "ngx_hivemind/protocol/requests.h"
 #include "tests/unit/test.h"
 
@@ -31,7 +33,7 @@ static void expect_headline(enum hm_instance_condition condition, const char *pr
                                                      .instances = &instance, .instances_count = 1});
     json_auto_t *list = json_loads(problems, 0, nullptr);
     assert_non_null(list);
-    assert_int_equal(hm_headline_write(&survey, list, nullptr, &headline), severity);
+    assert_int_equal(hm_headline_write(&survey, list, nullptr, nullptr, &headline), severity);
     assert_string_equal(hm_buf_text(&headline), text);
 }
 
@@ -161,6 +163,62 @@ TEST(a_node_outside_the_control_plane_reports_an_older_release)
                   "some members run an older release;");
 }
 
+/* Host a serves the site of service web, and host b serves a preview. Returns the number of needed
+ * hosts if only host a is stopping. */
+static size_t count_needed_hosts(bool does_b_serve_site, enum hm_instance_condition condition_of_b)
+{
+    static const struct hm_control_sides modules;
+    struct hm_label role = {hm_name_of("host")};
+    struct hm_member_view members[] = {make_member(1, "a", &role, HM_FEATURE_3_0),
+                                       make_member(2, "b", &role, HM_FEATURE_3_0)};
+    members[0].state = hm_bytes_of_text("stopping");
+    struct hm_site_view sites[] = {{hm_bytes_of_text("pr7.example")},
+                                   {hm_bytes_of_text("shop.example")}};
+    struct hm_instance_view instances[] = {{.service = hm_name_of("web"),
+                                            .host = hm_name_of("a"),
+                                            .served = true,
+                                            .sites = &sites[1],
+                                            .sites_count = 1},
+                                           {.service = hm_name_of("web"),
+                                            .host = hm_name_of("b"),
+                                            .served = true,
+                                            .condition = (uint8_t)condition_of_b,
+                                            .sites = sites,
+                                            .sites_count = does_b_serve_site ? 2 : 1}};
+    const struct hm_cluster_survey survey = {.modules = &modules,
+                                             .members = {.members = members, .members_count = 2}};
+    HM_LOCAL(hm_stopping_report, report);
+    hm_stopping_report_init(&report, &survey.members);
+    hm_stopping_report_add_page(
+        &report, &(struct hm_instances_reply){.instances = instances, .instances_count = 2});
+    json_auto_t *needed = hm_stopping_report_list_needed(&report, &survey);
+    return json_object_size(needed);
+}
+
+TEST(a_stopping_host_is_needed_unless_a_working_instance_serves_its_sites)
+{
+    assert_int_equal(count_needed_hosts(true, HM_CONDITION_HEALTHY), 0);
+    assert_int_equal(count_needed_hosts(false, HM_CONDITION_HEALTHY), 1);
+    assert_int_equal(count_needed_hosts(true, HM_CONDITION_FAILING), 1);
+}
+
+static bool attributes_errors(const char *figures)
+{
+    json_auto_t *addresses = hm_erring_instances_read(hm_bytes_of_text(figures));
+    return addresses != nullptr;
+}
+
+TEST(errors_that_no_instance_explains_count_for_all_sites)
+{
+    assert_true(attributes_errors("{\"errors\": 20, \"instances_with_errors\": 1, \"instances\": "
+                                  "[{\"addr\": \"a\", \"high_error_ratio\": true}]}"));
+    assert_true(attributes_errors("{\"errors\": 20, \"unserved\": 20, \"instances\": []}"));
+    assert_false(attributes_errors("{\"errors\": 20, \"unserved\": 0, \"instances\": []}"));
+    assert_false(attributes_errors("{\"errors\": 20, \"instances_with_errors\": 2, \"instances\": "
+                                   "[{\"addr\": \"a\", \"high_error_ratio\": true}]}"));
+    assert_false(attributes_errors("no JSON"));
+}
+
 TEST(a_certificate_is_not_valid_until_a_past_time)
 {
     struct hm_problem_list list;
@@ -195,6 +253,7 @@ static json_t *describe_site(const char *name, uint64_t now_ms)
     survey.members = (struct hm_members_reply){.members = &proxy, .members_count = 1};
     HM_LOCAL(hm_site_report, report);
     hm_site_report_init(&report, &inventory, nullptr);
+    hm_site_report_prepare(&report, &survey);
     hm_site_report_add_page(
         &report, &(struct hm_instances_reply){.instances = &instance, .instances_count = 1});
     hm_site_report_add_survey(&report, &survey, now_ms);
