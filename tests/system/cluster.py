@@ -39,6 +39,11 @@ def corrupt_byte(data, offset):
     return bytes(corrupt)
 
 
+def own_process_name():
+    """Returns the name by which a node reports this process, for example as the user of a port."""
+    return pathlib.Path("/proc/self/comm").read_text().strip()
+
+
 def children_cpu_seconds():
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
     return usage.ru_utime + usage.ru_stime

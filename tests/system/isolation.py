@@ -16,7 +16,7 @@ import time
 
 import pytest
 
-from isolation_worker import Worker, make_reports
+from isolation_worker import Worker, find_download, make_reports
 from sandbox import can_isolate, choose_sandbox
 
 TEST_TIMEOUT_S = 720
@@ -124,7 +124,7 @@ class Controller:
         try:
             for is_alone, jobs in (False, self.config.option.jobs), (True, 1):
                 for batch in make_batches([item for item in session.items if runs_alone(item) == is_alone]):
-                    for sandbox, items in self.group_by_sandbox(batch).items():
+                    for (sandbox, _), items in self.group_by_sandbox(batch).items():
                         self.serve_workers(jobs - 1)
                         if not session.shouldfail:
                             self.workers.append(WorkerProcess(sandbox, items))
@@ -135,11 +135,11 @@ class Controller:
         return True
 
     def group_by_sandbox(self, items):
-        """Reports the tests whose requirements are missing, and returns the other tests."""
+        """Reports the tests whose requirements are missing, and groups the other tests by their sandbox and their download."""
         groups = {}
         for item in items:
             try:
-                groups.setdefault(choose_sandbox(item), []).append(item)
+                groups.setdefault((choose_sandbox(item), find_download(item)), []).append(item)
             except pytest.skip.Exception as skipped:
                 self.publish(item, make_reports(item, "skipped", skipped.msg))
         return groups

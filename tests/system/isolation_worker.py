@@ -27,17 +27,22 @@ SOCKET_DIRECTORY = pathlib.Path("/run/hivemind")
 
 def make_reports(item: pytest.Item, outcome: typing.Literal["failed", "skipped"], text: str) -> list[TestReport]:
     """Returns the reports of a test that pytest has not run."""
-    details = (item.location[0], (item.location[1] or 0) + 1, text) if outcome == "skipped" else text
+    details: tuple[str, int, str] | str = (item.location[0], (item.location[1] or 0) + 1, text) if outcome == "skipped" else text
     return [TestReport(item.nodeid, item.location, {}, outcome, details, "call"),
             TestReport(item.nodeid, item.location, {}, "passed", None, "teardown")]
 
 
+def find_download(item: pytest.Item) -> typing.Callable[[list[str]], None] | None:
+    marker = item.get_closest_marker("downloads")
+    return marker.kwargs["function"] if marker else None
+
+
 def run_downloads(items: list[pytest.Item]) -> None:
-    if marker := items[0].get_closest_marker("downloads"):
+    if download := find_download(items[0]):
         try:
             with (BUILD / "downloads.lock").open("w") as lock:  # the downloads of several batches share directories
                 fcntl.flock(lock, fcntl.LOCK_EX)
-                marker.kwargs["function"]([item.name for item in items])
+                download([item.name for item in items])
         except subprocess.CalledProcessError as error:
             pytest.skip(f"packages cannot be downloaded: {error.stderr.decode()}")
 

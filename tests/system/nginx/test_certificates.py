@@ -31,17 +31,15 @@ PACKAGES = ("lego pebble certbot python3-certbot python3-certbot-dns-rfc2136 pyt
             "python3-chardet python3-charset-normalizer python3-certifi python3-distro python3-six python3-pkg-resources").split()
 
 
-def unpack():
+def unpack(_tests):
     if UNPACKED.exists():
-        return True
+        return
     with tempfile.TemporaryDirectory() as fresh:
-        done = subprocess.run(["apt-get", "download", *PACKAGES], cwd=fresh, capture_output=True, check=False)
-        if done.returncode == 0:
-            for package in pathlib.Path(fresh).glob("*.deb"):
-                subprocess.run(["dpkg-deb", "-x", package, f"{fresh}/files"], check=True)
-            UNPACKED.parent.mkdir(exist_ok=True)
-            shutil.move(f"{fresh}/files", UNPACKED)
-    return UNPACKED.exists()
+        subprocess.run(["apt-get", "download", *PACKAGES], cwd=fresh, capture_output=True, check=True)
+        for package in pathlib.Path(fresh).glob("*.deb"):
+            subprocess.run(["dpkg-deb", "-x", package, f"{fresh}/files"], check=True)
+        UNPACKED.parent.mkdir(exist_ok=True)
+        shutil.move(f"{fresh}/files", UNPACKED)
 
 
 class Authority:
@@ -70,10 +68,9 @@ class Authority:
         self.process.wait()
 
 
+@pytest.mark.downloads(function=unpack)
 def test_acme_clients_obtain_a_wildcard_certificate():
     """A certificate for the zone and its wildcard, by each client; nothing is left in the zone."""
-    if not unpack():
-        pytest.skip("the packages of its clients cannot be unpacked")
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         servers = Updated(cluster, 1)
         port = servers.ports["d1"]

@@ -12,7 +12,7 @@ import pytest
 
 import dnsupdate
 import namespaces
-from cluster import Cluster, until
+from cluster import Cluster, own_process_name, until
 from dnsquery import A, serial
 from propagation import wait_until_applied
 
@@ -227,7 +227,7 @@ def test_an_unusable_address_does_not_block_other_dns_addresses():
         assert answers("10.9.0.1") and answers("10.9.0.3")
         output = [line for line in node.log.read_text().splitlines() if "dns cannot listen" in line]
         assert len(output) == 2, output  # each address once
-        assert re.search(r"addr=10\.9\.0\.2:53 .* is in use by python3 \(pid \d+\); set dns.listen "
+        assert re.search(rf"addr=10\.9\.0\.2:53 .* is in use by {own_process_name()} \(pid \d+\); set dns.listen "
                          "to choose", output[1]), output
         net.remove("10.9.0.3/24")
 

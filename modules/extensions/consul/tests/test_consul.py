@@ -17,6 +17,7 @@ import pytest
 from api_client import Api
 from api_node import ADMIN, TOKENS, start_node
 from cluster import Cluster, free_ports, until
+from npm_packages import download_from_npm, find_node_modules
 from consul_node import start
 from dnsquery import A, NOERROR, NXDOMAIN, SRV, lookup, serial
 from paths import CLOCK_LIBRARY
@@ -826,13 +827,13 @@ def test_locks_end_with_their_session_and_survive_a_leader_change():
 
 @pytest.mark.full
 @pytest.mark.plain
-@pytest.mark.needs("npm")  # which fetches consul
+@pytest.mark.needs("npm")
+@download_from_npm("consul", "consul@2.0.1")
 def test_the_npm_consul_client_works():
     """In the full tests: it fetches npm's client."""
     with Cluster() as cluster:
         _, api = start(cluster, tokens=True)
-        subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund", "consul@2.0.1"], cwd=cluster.dir, check=True,
-                       stdout=subprocess.DEVNULL)
+        (cluster.dir / "node_modules").symlink_to(find_node_modules("consul"))
         (cluster.dir / "client.js").write_text(NODE)
         done = subprocess.run(["node", "client.js", str(api.port), ADMIN], cwd=cluster.dir, capture_output=True, text=True,
                               timeout=60, check=False)

@@ -16,7 +16,8 @@ import pytest
 
 from api_client import Api
 from api_node import ADMIN, TOKENS, start_node, start_with_tokens
-from cluster import ENVIRONMENT, Cluster, free_ports, hivemind, until
+from cluster import ENVIRONMENT, Cluster, free_ports, hivemind, own_process_name, until
+from npm_packages import download_from_npm, find_node_modules
 from tls_proxy import running_tls_proxy
 
 
@@ -434,7 +435,7 @@ def test_configuration_errors_are_reported_with_their_position():
             other.listen()
             node = cluster.add("a", port, "control, http", f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{taken}'}}\n").start()
             until("its vote does not wait for the port", node.is_healthy)
-            why = f"http.listen: TCP 127.0.0.1:{taken} is in use by python3 (pid {os.getpid()})"
+            why = f"http.listen: TCP 127.0.0.1:{taken} is in use by {own_process_name()} (pid {os.getpid()})"
             assert node.logged(why) and why in hivemind("doctor", "-c", node.file).stdout
             name = pathlib.Path("/proc/self/comm")  # any user chooses that of his processes
             before = name.read_text().strip()
@@ -582,16 +583,17 @@ services[0].hots;
 
 @pytest.mark.full
 @pytest.mark.plain
-@pytest.mark.needs("npm")  # which fetches a generator
+@pytest.mark.needs("npm")
+# The generator installs the older TypeScript that it requires, so the latest compiler gets another name.
+@download_from_npm("openapi", "openapi-typescript@7.13.0", "compiler@npm:typescript@7.1.2")
 def test_a_client_generated_from_openapi_compiles():
     """In the full tests: a client with types is generated from the description, and compiled."""
     with Cluster() as cluster:
         _, port = start_node(cluster)
         (cluster.dir / "api.json").write_text(json.dumps(Api(port).get("/openapi.json")))
         (cluster.dir / "client.ts").write_text(CLIENT)
-        # The generator installs the older TypeScript that it requires, so the latest compiler gets another name.
-        for command in ("npm install --silent --no-audit --no-fund openapi-typescript@7.13.0 compiler@npm:typescript@7.1.2",
-                        "node_modules/.bin/openapi-typescript api.json -o api.ts",
+        (cluster.dir / "node_modules").symlink_to(find_node_modules("openapi"))
+        for command in ("node_modules/.bin/openapi-typescript api.json -o api.ts",
                         "node_modules/compiler/bin/tsc --noEmit --strict client.ts"):
             done = subprocess.run(command.split(), cwd=cluster.dir, capture_output=True, text=True, check=False)
             assert done.returncode == 0, (command, done.stdout, done.stderr)

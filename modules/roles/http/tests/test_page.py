@@ -4,11 +4,8 @@ test_the_page_passes_the_accessibility_audit fetches axe-core (MPL 2.0) from npm
 
 import gzip
 import json
-import pathlib
 import re
 import shlex
-import subprocess
-import tempfile
 import threading
 import time
 import urllib.request
@@ -16,9 +13,9 @@ import urllib.request
 import pytest
 
 from cluster import Cluster, free_ports, until
+from npm_packages import download_from_npm, find_node_modules
 from mock_node import PAGE, Mock, documented_headers
 from page_browser import GREEN_MARKS, HAS_GREEN_ICON, READY, click, read_table, search, the_browser, wait_for_text
-from requirements import require
 from speed_goals import report_speed
 
 pytestmark = pytest.mark.plain
@@ -745,19 +742,12 @@ def test_the_page_works_with_a_real_node():
         assert not browser.complaints, browser.complaints
 
 
-def fetch_axe():
-    require("npm")  # it fetches axe-core
-    with tempfile.TemporaryDirectory() as location:
-        subprocess.run(["npm", "pack", "--silent", AXE], cwd=location, check=True, stdout=subprocess.DEVNULL)
-        archive = next(pathlib.Path(location).glob("*.tgz"))
-        return subprocess.run(["tar", "-xzOf", archive, "package/axe.min.js"], check=True, capture_output=True,
-                              text=True).stdout
-
-
 @pytest.mark.full
+@pytest.mark.needs("npm")
+@download_from_npm("axe", AXE)
 @with_page(night)
 def test_the_page_passes_the_accessibility_audit(node, browser):
-    axe = fetch_axe()
+    axe = (find_node_modules("axe") / "axe-core/axe.min.js").read_text()
     node.traffic["services"] = list_traffic()
     for width, dark, location in ((1280, False, ""), (1280, True, "#member=web-3"), (360, False, "#find=api.corp.internal"),
                                   (360, True, "#service=web&site=shop.corp.internal")):
