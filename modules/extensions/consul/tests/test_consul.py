@@ -830,7 +830,6 @@ def test_locks_end_with_their_session_and_survive_a_leader_change():
 @pytest.mark.needs("npm")
 @download_from_npm("consul", "consul@2.0.1")
 def test_the_npm_consul_client_works():
-    """In the full tests: it fetches npm's client."""
     with Cluster() as cluster:
         _, api = start(cluster, tokens=True)
         (cluster.dir / "node_modules").symlink_to(find_node_modules("consul"))
