@@ -7,7 +7,7 @@
  * without the affected feature. */
 #include "core/io/os/process.h"
 #include "ngx_hivemind/config_reader/node_user.h"
-#include "ngx_hivemind/http/request_log.h"
+#include "ngx_hivemind/http/request/request_log.h"
 #include "ngx_hivemind/ngx_hivemind_build.h"
 #include "ngx_hivemind/process/configuration.h"
 #include "ngx_hivemind/process/control_socket.h"

@@ -1,6 +1,6 @@
 /* The symbols that nginx looks up in a shared object: the list of modules, and their order. The
  * file `config` repeats both for nginx's own build. */
-#include "ngx_hivemind/http/module.h"
+#include "ngx_hivemind/http/request/module.h"
 #include "ngx_hivemind/process/configuration.h"
 
 ngx_module_t *ngx_modules[] = {&ngx_hivemind_module, &ngx_http_hivemind_module,

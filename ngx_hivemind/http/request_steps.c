@@ -1,43 +1,44 @@
-/* The steps of an HTTP request, in their order. Each row names its file in steps/. A step returns
- * NGX_OK to pass the request on; any other result ends its table and goes to nginx.
+/* The steps of an HTTP request, in their order. Each row names its file in site_steps/ or
+ * backend_steps/. A step returns NGX_OK to pass the request on; any other result ends its table and
+ * goes to nginx.
  *
- * Before the steps, server_selection.c has chosen the `server` block, and guarded_servers.c has
+ * Before the steps, server_selection.c has chosen the `server` block, and block_access.c has
  * checked the peer of a guarded block. */
 #include "ngx_hivemind/http/request_steps.h"
 
-#include "ngx_hivemind/http/error_page.h"
-#include "ngx_hivemind/http/login_check.h"
-#include "ngx_hivemind/http/request_id.h"
-#include "ngx_hivemind/http/site_request.h"
-#include "ngx_hivemind/http/steps/allowlist.h"
-#include "ngx_hivemind/http/steps/backend.h"
-#include "ngx_hivemind/http/steps/connection_reuse.h"
-#include "ngx_hivemind/http/steps/denylist.h"
-#include "ngx_hivemind/http/steps/forwarding_headers.h"
-#include "ngx_hivemind/http/steps/guards.h"
-#include "ngx_hivemind/http/steps/host_syntax.h"
-#include "ngx_hivemind/http/steps/late_request_id.h"
-#include "ngx_hivemind/http/steps/login.h"
-#include "ngx_hivemind/http/steps/loop_detection.h"
-#include "ngx_hivemind/http/steps/name.h"
-#include "ngx_hivemind/http/steps/other_names.h"
-#include "ngx_hivemind/http/steps/path.h"
-#include "ngx_hivemind/http/steps/pause.h"
-#include "ngx_hivemind/http/steps/prefix.h"
-#include "ngx_hivemind/http/steps/private_name.h"
-#include "ngx_hivemind/http/steps/redirect.h"
-#include "ngx_hivemind/http/steps/redirect_target.h"
-#include "ngx_hivemind/http/steps/response_buffering.h"
-#include "ngx_hivemind/http/steps/response_framing.h"
-#include "ngx_hivemind/http/steps/response_headers.h"
-#include "ngx_hivemind/http/steps/response_protocols.h"
-#include "ngx_hivemind/http/steps/route.h"
-#include "ngx_hivemind/http/steps/service.h"
-#include "ngx_hivemind/http/steps/shared_caches.h"
-#include "ngx_hivemind/http/steps/size_limit.h"
-#include "ngx_hivemind/http/steps/suffix.h"
-#include "ngx_hivemind/http/steps/tag_and_hash.h"
-#include "ngx_hivemind/http/upstream_request.h"
+#include "ngx_hivemind/http/backend_steps/backend.h"
+#include "ngx_hivemind/http/backend_steps/connection_reuse.h"
+#include "ngx_hivemind/http/backend_steps/forwarding_headers.h"
+#include "ngx_hivemind/http/backend_steps/late_request_id.h"
+#include "ngx_hivemind/http/backend_steps/loop_detection.h"
+#include "ngx_hivemind/http/backend_steps/prefix.h"
+#include "ngx_hivemind/http/backend_steps/response_buffering.h"
+#include "ngx_hivemind/http/backend_steps/response_framing.h"
+#include "ngx_hivemind/http/backend_steps/response_protocols.h"
+#include "ngx_hivemind/http/backend_steps/route.h"
+#include "ngx_hivemind/http/backend_steps/service.h"
+#include "ngx_hivemind/http/backend_steps/tag_and_hash.h"
+#include "ngx_hivemind/http/request/error_page.h"
+#include "ngx_hivemind/http/request/request_id.h"
+#include "ngx_hivemind/http/request/site_request.h"
+#include "ngx_hivemind/http/site_steps/allowlist.h"
+#include "ngx_hivemind/http/site_steps/denylist.h"
+#include "ngx_hivemind/http/site_steps/guards.h"
+#include "ngx_hivemind/http/site_steps/host_syntax.h"
+#include "ngx_hivemind/http/site_steps/login.h"
+#include "ngx_hivemind/http/site_steps/login_check.h"
+#include "ngx_hivemind/http/site_steps/name.h"
+#include "ngx_hivemind/http/site_steps/other_names.h"
+#include "ngx_hivemind/http/site_steps/path.h"
+#include "ngx_hivemind/http/site_steps/pause.h"
+#include "ngx_hivemind/http/site_steps/private_name.h"
+#include "ngx_hivemind/http/site_steps/redirect.h"
+#include "ngx_hivemind/http/site_steps/redirect_target.h"
+#include "ngx_hivemind/http/site_steps/response_headers.h"
+#include "ngx_hivemind/http/site_steps/shared_caches.h"
+#include "ngx_hivemind/http/site_steps/size_limit.h"
+#include "ngx_hivemind/http/site_steps/suffix.h"
+#include "ngx_hivemind/http/upstream/upstream_request.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
 static ngx_http_hivemind_site_step check_access;
@@ -87,7 +88,7 @@ static ngx_int_t (*const upstream_steps[])(struct ngx_http_hivemind_upstream_req
 /* 3. The headers of the response, also if no upstream has produced the response. Before
  * these steps, substituted_files.c has checked a file that a backend sends for another path. */
 static ngx_int_t (*const response_steps[])(ngx_http_request_t *r) = {
-    ngx_http_hivemind_prepare_error_page,    /* ../error_page.c */
+    ngx_http_hivemind_prepare_error_page,    /* request/error_page.c */
     ngx_http_hivemind_adapt_response,        /* response_protocols.c: HTTP/2, server-sent events */
     ngx_http_hivemind_control_buffering,     /* response_buffering.c: streams, temporary files */
     ngx_http_hivemind_set_site_headers,      /* response_headers.c */

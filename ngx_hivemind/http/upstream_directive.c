@@ -3,11 +3,11 @@
 #include "core/conf/value.h"
 #include "core/service/site_settings.h"
 #include "ngx_hivemind/common/upstream_directive.h"
-#include "ngx_hivemind/http/client_location.h"
-#include "ngx_hivemind/http/idle_connections.h"
-#include "ngx_hivemind/http/module.h"
+#include "ngx_hivemind/http/request/client_location.h"
+#include "ngx_hivemind/http/request/module.h"
 #include "ngx_hivemind/http/request_steps.h"
-#include "ngx_hivemind/http/upstream_conf.h"
+#include "ngx_hivemind/http/upstream/idle_connections.h"
+#include "ngx_hivemind/http/upstream/upstream_conf.h"
 
 void *ngx_http_hivemind_create_upstream_conf(ngx_conf_t *cf)
 {

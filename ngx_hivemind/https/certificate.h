@@ -1,7 +1,7 @@
 /* Parses and validates a PEM certificate with its chain and private key, using nginx's OpenSSL. */
 #pragma once
 
-#include "ngx_hivemind/routing/table.h"
+#include "ngx_hivemind/routing/table/table.h"
 
 #include <openssl/ssl.h>
 

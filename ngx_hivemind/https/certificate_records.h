@@ -12,7 +12,7 @@
 #include "ngx_hivemind/https/certificate.h"
 #include "ngx_hivemind/https/order_slots.h"
 #include "ngx_hivemind/protocol/https_records.h"
-#include "ngx_hivemind/routing/table_writer.h"
+#include "ngx_hivemind/routing/table/table_writer.h"
 
 #include <hivemind/base.h>
 #include <hivemind/federation.h>

@@ -1,7 +1,7 @@
 /* The ACME orders that this node has claimed, and the rules for running them concurrently. */
 #pragma once
 
-#include "ngx_hivemind/routing/table.h"
+#include "ngx_hivemind/routing/table/table.h"
 
 constexpr size_t HM_ORDERS_MAX = 4;
 

@@ -6,7 +6,7 @@
 #include "core/crypto/seal.h"
 #include "core/node/node.h"
 #include "ngx_hivemind/routing/endpoint_counts.h"
-#include "ngx_hivemind/routing/table_writer.h"
+#include "ngx_hivemind/routing/table/table_writer.h"
 
 #include <uv.h>
 

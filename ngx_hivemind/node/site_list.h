@@ -2,7 +2,7 @@
  * that nginx enforces. */
 #pragma once
 
-#include "ngx_hivemind/routing/table.h"
+#include "ngx_hivemind/routing/table/table.h"
 
 #include <hivemind/module.h>
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "ngx_hivemind/routing/endpoint_counts.h"
-#include "ngx_hivemind/routing/table.h"
+#include "ngx_hivemind/routing/table/table.h"
 
 #include <ngx_config.h>
 #include <ngx_core.h>

@@ -1,11 +1,11 @@
-/* The addresses of the cluster's machines. A guarded block (protocol/guarded_blocks.h) admits this
+/* The addresses of the cluster's machines. A guarded block (protocol/service_blocks.h) admits this
  * machine and the nginx members, and an undeclared private name also admits the hosts. Each of the
  * two lists is a route of the table, so that it survives a restart. */
 #pragma once
 
 #include "core/io/os/interface_addresses.h"
 #include "core/state/state.h"
-#include "ngx_hivemind/routing/table.h"
+#include "ngx_hivemind/routing/table/table.h"
 
 /* The kind of the routes. Release 2.1 would stop reading the saved table at a new kind. The routing
  * table holds no certificates, so their kind is free there, and nothing lists its routes. */

@@ -11,7 +11,7 @@
  * The results must be the same in all releases, or keys would move during an upgrade. */
 #pragma once
 
-#include "ngx_hivemind/routing/endpoint_index.h"
+#include "ngx_hivemind/routing/table/endpoint_index.h"
 
 /* One lookup, which may span several runs. */
 struct hm_hash_lookup {

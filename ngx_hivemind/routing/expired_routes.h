@@ -3,7 +3,7 @@
  * saved table loads, because only the complete table shows which services are restricted. */
 #pragma once
 
-#include "ngx_hivemind/routing/table_writer.h"
+#include "ngx_hivemind/routing/table/table_writer.h"
 
 /* A zeroed struct is valid and empty. */
 struct hm_expired_routes {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/service/service_guards.h"
-#include "ngx_hivemind/routing/table.h"
+#include "ngx_hivemind/routing/table/table.h"
 
 /* Zero-initialize before the first lookup. */
 struct hm_guard_lookup {

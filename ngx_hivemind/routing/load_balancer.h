@@ -30,7 +30,7 @@
 #include "core/base/random.h"
 #include "core/service/traffic_split.h"
 #include "ngx_hivemind/routing/router_scores.h"
-#include "ngx_hivemind/routing/table.h"
+#include "ngx_hivemind/routing/table/table.h"
 
 #define HM_BALANCE_TRIES           3u
 #define HM_BALANCE_STREAK          3u

@@ -5,8 +5,8 @@
 #include "core/node/catalog/catalog.h"
 #include "core/state/sites/declared_guards.h"
 #include "ngx_hivemind/routing/load_balancer.h"
-#include "ngx_hivemind/routing/route_keys.h"
-#include "ngx_hivemind/routing/table_writer.h"
+#include "ngx_hivemind/routing/table/route_keys.h"
+#include "ngx_hivemind/routing/table/table_writer.h"
 
 /* hm_route_builder_publish starts no further service after this much work. The largest service of
  * the batch does not count, so that it does not delay all others to the next batch. The unit of

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "ngx_hivemind/routing/endpoint_counts.h"
-#include "ngx_hivemind/routing/table_route.h"
+#include "ngx_hivemind/routing/table/table_route.h"
 
 /* Larger services are sampled at random down to this many instances. */
 #define HM_SCORES_MAX 64u

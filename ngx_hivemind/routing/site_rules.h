@@ -12,7 +12,7 @@
 #include "core/service/site_settings.h"
 #include "core/service/traffic_split.h"
 #include "ngx_hivemind/routing/parsed_allowlists.h"
-#include "ngx_hivemind/routing/table.h"
+#include "ngx_hivemind/routing/table/table.h"
 
 /* A line in the rules of a service: an instance that the split excludes has backend-https. Only a
  * request for a tag can reach that instance, and must not do so in cleartext. */

@@ -3,7 +3,7 @@
  * when the journal outgrows the table. */
 #pragma once
 
-#include "ngx_hivemind/routing/table_writer.h"
+#include "ngx_hivemind/routing/table/table_writer.h"
 
 /* Zero-initialize and set `path`. */
 struct hm_table_file {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "ngx_hivemind/routing/router_scores.h"
-#include "ngx_hivemind/routing/table.h"
+#include "ngx_hivemind/routing/table/table.h"
 
 /* Appends one JSON object, and sets `is_complete` to the object's key `complete`. HM_BUSY: the
  * table cannot be read, and `out` is unchanged. */

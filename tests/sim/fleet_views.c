@@ -3,7 +3,7 @@
 #include "core/base/memory.h"
 #include "core/node/catalog/catalog.h"
 #include "dns_processor/role/subsystems.h"
-#include "ngx_hivemind/routing/table.h"
+#include "ngx_hivemind/routing/table/table.h"
 #include "tests/node_inside.h"
 #include "tests/sim/fleet.h"
 

@@ -3,7 +3,7 @@
 #include "core/service/rule_tags.h"
 #include "modules/extensions/consul/changes.h"
 #include "modules/extensions/consul/consul.h"
-#include "modules/roles/http/checks.h"
+#include "modules/roles/http/routes/checks.h"
 
 #include <string.h>
 

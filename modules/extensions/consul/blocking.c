@@ -2,7 +2,7 @@
 
 #include "core/base/hash.h"
 #include "core/conf/value.h"
-#include "modules/roles/http/request_target.h"
+#include "modules/roles/http/server/request_target.h"
 
 #include <ctype.h>
 #include <stdlib.h>

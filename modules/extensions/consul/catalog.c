@@ -4,7 +4,7 @@
 #include "core/base/release.h"
 #include "core/programs/hivemind/output/show.h"
 #include "core/wire/member_states.h"
-#include "modules/roles/http/checks.h"
+#include "modules/roles/http/routes/checks.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "core/service/check_tag.h"
-#include "modules/roles/http/instance_ids.h"
-#include "modules/roles/http/router.h"
+#include "modules/roles/http/server/instance_ids.h"
+#include "modules/roles/http/server/router.h"
 
 /* The parameter `dc`. A request that is range for another data centre is refused. */
 extern const char *const hm_consul_datacenters[];

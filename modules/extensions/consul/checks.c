@@ -1,6 +1,6 @@
 /* Consul health checks: listing, registration and TTL updates. Check definitions are stored in
  * service tags; the output of a failing check is fetched from its host. */
-#include "modules/roles/http/checks.h"
+#include "modules/roles/http/routes/checks.h"
 #include "core/service/availability.h"
 #include "core/service/check_tag.h"
 #include "modules/extensions/consul/changes.h"

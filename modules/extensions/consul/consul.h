@@ -4,7 +4,7 @@
 #include "modules/extensions/consul/blocking.h"
 #include "modules/extensions/consul/boot_sessions.h"
 #include "modules/extensions/consul/machine_names.h"
-#include "modules/roles/http/api.h"
+#include "modules/roles/http/server/api.h"
 
 struct hm_consul {
     struct hm_addr address; /* address of this node */

@@ -5,7 +5,7 @@
 
 #include "modules/extensions/consul/key_limits.h"
 #include "modules/extensions/consul/records.h"
-#include "modules/roles/http/request_context.h"
+#include "modules/roles/http/server/request_context.h"
 
 #define HM_KEYS_OWNER_DIGITS 8u /* leading digits of a session id that identify its creator */
 

@@ -1,5 +1,5 @@
 # The handlers call functions of role http. A module cannot see the symbols of another module, so this module links
-# its own copy of the objects that it needs (see modules/roles/http/extension.h).
+# its own copy of the objects that it needs (see modules/roles/http/server/extension.h).
 module = {
   'sources': files(
     'agent.c',

@@ -2,7 +2,7 @@
 
 #include "core/base/release.h"
 #include "core/programs/hivemind/framework/plugin_loading/module_loader.h"
-#include "modules/roles/http/module_route.h"
+#include "modules/roles/http/server/module_route.h"
 
 struct list {
     const struct hm_http_route **items;

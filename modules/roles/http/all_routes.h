@@ -1,7 +1,7 @@
 /* Combines the built-in routes with the routes that modules define (hivemind/http.h). */
 #pragma once
 
-#include "modules/roles/http/api.h"
+#include "modules/roles/http/server/api.h"
 
 /* Returns true if the extension's module is installed. Runs none of its code. */
 bool hm_http_extension_is_installed(const struct hm_conf_node *root);

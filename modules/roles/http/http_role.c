@@ -1,9 +1,9 @@
 /* The `http` role, which runs the HTTP thread's queries on the node's thread. */
 #include "core/private_api/notice_calls.h"
 #include "modules/roles/http/all_routes.h"
-#include "modules/roles/http/api.h"
-#include "modules/roles/http/listener.h"
-#include "modules/roles/http/scope_limits.h"
+#include "modules/roles/http/server/api.h"
+#include "modules/roles/http/server/listener.h"
+#include "modules/roles/http/server/scope_limits.h"
 #include "modules/roles/http/settings.h"
 
 #include <hivemind/pending_requests.h>

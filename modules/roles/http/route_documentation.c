@@ -5,8 +5,8 @@
 #include "core/programs/hivemind/output/column_printer.h"
 #include "core/programs/hivemind/output/connection_wait.h"
 #include "core/programs/hivemind/output/show.h"
-#include "modules/roles/http/api.h"
-#include "modules/roles/http/route_table.h"
+#include "modules/roles/http/routes/route_table.h"
+#include "modules/roles/http/server/api.h"
 
 #include <ctype.h>
 #include <string.h>

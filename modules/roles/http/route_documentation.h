@@ -1,7 +1,7 @@
 /* Documents the table of routes, as OpenAPI and as Markdown. */
 #pragma once
 
-#include "modules/roles/http/router.h"
+#include "modules/roles/http/server/router.h"
 
 /* Makes an OpenAPI 3.1 document, which the caller owns. `routes` is NULL-terminated. */
 json_t *hm_http_openapi(const struct hm_http_route *const *routes);

@@ -1,7 +1,7 @@
-#include "modules/roles/http/route_table.h"
+#include "modules/roles/http/routes/route_table.h"
 
 #define ROUTE(name) &hm_http_##name,
 const struct hm_http_route *const hm_http_routes_builtin[] = {
-#include "modules/roles/http/route_table.def"
+#include "modules/roles/http/routes/route_table.def"
     NULL,
 };

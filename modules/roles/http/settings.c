@@ -1,7 +1,7 @@
 #include "modules/roles/http/settings.h"
 
 #include "core/base/ids.h"
-#include "modules/roles/http/extension.h"
+#include "modules/roles/http/server/extension.h"
 
 static const struct hm_conf_key keys[] = {
     {"listen", HM_CONF_ADDRESS, .listen_port = HM_HTTP_PORT,

@@ -1,7 +1,7 @@
 /* The section `http` of a node's configuration. */
 #pragma once
 
-#include "modules/roles/http/permissions.h"
+#include "modules/roles/http/server/permissions.h"
 
 #include <hivemind/conf.h>
 

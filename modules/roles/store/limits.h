@@ -2,8 +2,9 @@
 #pragma once
 
 /* Limits for a row that a client writes. A row must fit into a replication response (pull_page.h)
- * and into an HTTP request body (modules/roles/http/server.c). The size is that of the fields as
- * compact JSON. Backups contain rows up to these limits, so the limits must never decrease. */
+ * and into an HTTP request body (modules/roles/http/server/server.c). The size is that of the
+ * fields as compact JSON. Backups contain rows up to these limits, so the limits must never
+ * decrease. */
 #define HM_ROW_KEY_BYTES_MAX  1024u
 #define HM_ROW_BYTES_MAX      (600u << 10)
 #define HM_ROW_FIELDS_MAX     1026u

@@ -24,6 +24,6 @@ def find_scopes(files):
 
 def test_each_scope_of_the_route_builder_is_kept_or_exempt():
     """The builder names every scope that it reads, also through other layers, in order to learn of its changes."""
-    read = find_scopes((ROOT / "ngx_hivemind/routing").glob("*.c"))
+    read = find_scopes((ROOT / "ngx_hivemind/routing").rglob("*.c"))
     kept = find_scopes([ROOT / "core/state/sites/kept_kinds.c"])
     assert read - kept == EXEMPT.keys(), "add the scope to hm_kept_kinds, or exempt it here"

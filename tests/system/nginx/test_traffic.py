@@ -347,5 +347,5 @@ def test_error_reasons_appear_in_the_documented_log_format():
         logged = {json.loads(line)["reason"] for line in (proxy.dir / "requests.log").read_text().splitlines()}
         assert logged - {None} | {"-", "invalid_host"} == seen
 
-    codes = set(re.findall(r'\{"(\w+)", NGX_HTTP', (ROOT / "ngx_hivemind/http/reasons.c").read_text()))
+    codes = set(re.findall(r'\{"(\w+)", NGX_HTTP', (ROOT / "ngx_hivemind/http/request/reasons.c").read_text()))
     assert seen - {"-"} == codes == set(re.findall(r"^\| `(\w+)` \| \d{3}", manual, re.M))

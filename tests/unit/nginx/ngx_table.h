@@ -1,7 +1,7 @@
 /* Routes for the tests of nginx's routing table. */
 #pragma once
 
-#include "ngx_hivemind/routing/table_writer.h"
+#include "ngx_hivemind/routing/table/table_writer.h"
 #include "tests/unit/test.h"
 
 static inline void draft_endpoint(struct hm_route_draft *draft, const char *addr, uint32_t weight,

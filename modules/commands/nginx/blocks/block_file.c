@@ -3,7 +3,7 @@
 #include "core/base/hash.h"
 #include "core/io/os/text_file.h"
 #include "core/programs/hivemind/local_system/generated_file.h"
-#include "ngx_hivemind/protocol/guarded_blocks.h"
+#include "ngx_hivemind/protocol/service_blocks.h"
 
 #include <glob.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/local_system/http_probe.h"
 #include "core/programs/hivemind/local_system/port_owner.h"
-#include "ngx_hivemind/protocol/guarded_blocks.h"
+#include "ngx_hivemind/protocol/service_blocks.h"
 
 #include <hivemind/system.h>
 

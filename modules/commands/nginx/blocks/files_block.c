@@ -3,7 +3,7 @@
 #include "core/base/utf8.h"
 #include "core/conf/quoting.h"
 #include "core/programs/hivemind/framework/cli.h"
-#include "ngx_hivemind/protocol/guarded_blocks.h"
+#include "ngx_hivemind/protocol/service_blocks.h"
 
 #include <errno.h>
 #include <fts.h>

@@ -3,7 +3,7 @@
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/local_system/port_owner.h"
 #include "modules/commands/lib/installer/nginx_listeners.h"
-#include "ngx_hivemind/protocol/guarded_blocks.h"
+#include "ngx_hivemind/protocol/service_blocks.h"
 
 /* Each directive replaces a default of nginx, or a value that the block could inherit from `http`.
  * The proxy in front already buffers and limits, by the rules of the site. */

@@ -2,7 +2,7 @@
  * parameters must have the types that the route declares, and a rejection must have an error
  * message. Also parses the input as a token file. */
 #include "core/base/assert.h"
-#include "modules/roles/http/api.h"
+#include "modules/roles/http/server/api.h"
 #include "modules/roles/http/tests/http_routes.h"
 
 #include <string.h>

@@ -4,7 +4,7 @@
  * serving other clients. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "modules/roles/http/api.h"
+#include "modules/roles/http/server/api.h"
 #include "modules/roles/http/tests/http_routes.h"
 
 #include <hivemind/base.h>

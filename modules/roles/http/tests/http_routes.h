@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/base/assert.h"
-#include "modules/roles/http/extension.h"
+#include "modules/roles/http/server/extension.h"
 
 extern const struct hm_http_extension *const fuzzed_extension; /* NULL: none */
 /* Returns the extension's state for a server without a node. */

@@ -1,9 +1,9 @@
 /* Tests the limits on the memory that one HTTP API request can make a node use. A fake node
  * replies immediately. */
 #include "core/base/memory.h"
-#include "modules/roles/http/api.h"
-#include "modules/roles/http/module_route.h"
-#include "modules/roles/http/route_table.h"
+#include "modules/roles/http/routes/route_table.h"
+#include "modules/roles/http/server/api.h"
+#include "modules/roles/http/server/module_route.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>

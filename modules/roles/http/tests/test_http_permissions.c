@@ -1,6 +1,6 @@
 /* Tests HTTP API tokens: the syntax of the token file, and the permissions of each token. */
-#include "modules/roles/http/permissions.h"
-#include "modules/roles/http/request_context.h"
+#include "modules/roles/http/server/permissions.h"
+#include "modules/roles/http/server/request_context.h"
 #include "tests/unit/test.h"
 
 #include <fcntl.h>

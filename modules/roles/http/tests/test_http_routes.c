@@ -2,7 +2,7 @@
 #include "core/base/memory.h"
 #include "core/conf/value.h"
 #include "modules/roles/http/route_documentation.h"
-#include "modules/roles/http/router.h"
+#include "modules/roles/http/server/router.h"
 #include "tests/unit/test.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
 /* Tests the HTTP server without a node. */
 #include "core/base/memory.h"
-#include "modules/roles/http/server.h"
+#include "modules/roles/http/server/server.h"
 #include "tests/unit/test.h"
 
 #include <hivemind/base.h>

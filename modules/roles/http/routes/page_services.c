@@ -1,0 +1,196 @@
+/* GET /ui/services: the instances of all services, or of the services that changed, in the compact
+ * format of the web UI.
+ *
+ * `services` has one array for each service: the name, three values for each instance, and the
+ * severity of the service (severity.h). The values of an instance are:
+ *
+ *     "IP HOST", PORT, "WEIGHT SEVERITY WORKS FAILS_CHECK SPLIT\nREASON"
+ *
+ * WORKS is 1 if the instance makes its service available, and FAILS_CHECK is 1 if GET
+ * /services/NAME/checks can have its result. SPLIT has the arguments of `hivemind split`, if any.
+ * Each of the two texts is sent only once. Later occurrences are replaced by a number, which counts
+ * the earlier distinct texts.
+ */
+#include "core/programs/hivemind/output/show.h"
+#include "core/service/files_tag.h"
+#include "core/service/relay_tag.h"
+#include "modules/roles/http/routes/route_table.h"
+#include "modules/roles/http/routes/severity.h"
+#include "modules/roles/http/server/api.h"
+
+struct page_services {
+    struct hm_instances_page_query filter;
+    bool is_update; /* only the services in `filter` are listed */
+    uint64_t version;
+    struct hm_name open_service; /* the service whose array is open; empty: none */
+    enum hm_severity severity;   /* of that service, by its instances so far */
+};
+
+/* Prints a text, or its number if it was printed before. `numbers` maps the texts to their numbers.
+ */
+static void print_text(struct hm_json_printer *printer, json_t *numbers, struct hm_buf *text)
+{
+    json_t *number = json_object_get(numbers, hm_buf_text(text));
+    if (!number) {
+        json_object_set_new_nocheck(numbers, hm_buf_text(text),
+                                    hm_json_number(json_object_size(numbers)));
+    }
+    hm_json_printer_add_item(printer,
+                             number ? json_incref(number) : hm_json_text(hm_buf_view(text)));
+}
+
+/* Appends the remark for an instance that nginx itself provides. */
+static void describe_block(const struct hm_instance_view *instance, struct hm_buf *text)
+{
+    const char *separator = instance->reason.size ? ", " : "";
+    struct hm_addr target = hm_tags_relay_target(instance->tags, instance->tags_count);
+    if (!hm_addr_is_none(&target)) {
+        hm_buf_printf(text, "relay to %s%s", HM_ADDR_TEXT(&target), separator);
+    } else if (HM_FIND(instance->tags, instance->tags_count, tag,
+                       hm_name_is(&tag->name, HM_FILES_TAG))) {
+        hm_buf_printf(text, "static files%s", separator);
+    }
+}
+
+static void print_instance(struct hm_http_listing *listing, const struct hm_instance_view *instance,
+                           struct hm_buf *text)
+{
+    hm_buf_set(text, hm_bytes_of_text(HM_IP_TEXT(&instance->addr)));
+    hm_put_u8(text, ' ');
+    hm_buf_append_text(text, instance->host.text);
+    print_text(&listing->printer, listing->object, text);
+    hm_json_printer_add_item(&listing->printer, hm_json_number(instance->addr.port));
+    hm_buf_clear(text);
+    bool works = hm_instance_view_works(instance);
+    bool fails_check = !instance->passing && instance->health != HM_HEALTH_PASSING;
+    hm_buf_printf(text, "%u %s %d %d ", instance->weight / HM_SHOW_WEIGHT_UNIT,
+                  hm_severity_name(hm_severity_of_instance(instance)), works, fails_check);
+    struct hm_split split;
+    (void)hm_split_read(instance->split, &split, NULL);
+    hm_split_describe(&split, text);
+    hm_put_u8(text, '\n');
+    describe_block(instance, text);
+    hm_buf_append(text, instance->reason.data, instance->reason.size);
+    print_text(&listing->printer, listing->object, text);
+}
+
+/* Returns the severity of a service, as far as one of its instances shows. */
+static enum hm_severity judge_service(const struct hm_instance_view *instance)
+{
+    if (instance->verdict != HM_VERDICT_AVAILABLE) {
+        return hm_severity_of_verdict(instance->verdict, instance->cause);
+    }
+    bool is_degraded = hm_severity_of_instance(instance) >= HM_SEVERITY_WARNING ||
+                       HM_FIND(instance->sites, instance->sites_count, site,
+                               site->verdict == HM_VERDICT_UNAVAILABLE);
+    return is_degraded ? HM_SEVERITY_WARNING : HM_SEVERITY_OK;
+}
+
+static void end_service(const struct page_services *services, struct hm_json_printer *printer)
+{
+    if (services->open_service.size) {
+        hm_json_printer_add_item(printer, json_string(hm_severity_name(services->severity)));
+        hm_json_printer_close(printer, ']');
+    }
+}
+
+/* Prints the keys before the services, unless that was done. */
+static void begin_response(const struct page_services *services, struct hm_json_printer *printer)
+{
+    if (printer->depth > 0) {
+        return;
+    }
+    json_auto_t *version = hm_json_number(services->version);
+    json_auto_t *changed = services->is_update ? json_array() : json_null();
+    HM_EACH(services->filter.services, services->filter.services_count, service) {
+        json_array_append_new(changed, hm_json_name(&service->name));
+    }
+    hm_json_printer_open(printer, '{');
+    hm_json_printer_begin_item(printer, "version");
+    hm_json_printer_put(printer, version);
+    hm_json_printer_begin_item(printer, "changed");
+    hm_json_printer_put(printer, changed);
+    hm_json_printer_begin_item(printer, "services");
+    hm_json_printer_open(printer, '[');
+}
+
+static void end_response(const struct page_services *services, struct hm_json_printer *printer)
+{
+    begin_response(services, printer);
+    end_service(services, printer);
+    hm_json_printer_close(printer, ']');
+    hm_json_printer_close(printer, '}');
+}
+
+static void add_page(struct hm_http_call *call, const struct hm_instances_reply *page)
+{
+    struct page_services *services = call->own;
+    struct hm_json_printer *printer = &call->listing->printer;
+    HM_LOCAL(hm_buf, text);
+    begin_response(services, printer);
+    HM_EACH(page->instances, page->instances_count, instance) {
+        if (instance->service.size == 0) {
+            continue; /* only a faulty node sends such an instance */
+        }
+        if (!hm_name_equal_nocase(&services->open_service, &instance->service)) {
+            end_service(services, printer);
+            services->severity = HM_SEVERITY_OK;
+            services->open_service = instance->service;
+            hm_json_printer_begin_item(printer, NULL);
+            hm_json_printer_open(printer, '[');
+            hm_json_printer_add_item(printer, hm_json_name(&instance->service));
+        }
+        enum hm_severity severity = judge_service(instance);
+        if (severity > services->severity) {
+            services->severity = severity;
+        }
+        print_instance(call->listing, instance, &text);
+    }
+}
+
+static void respond_unchanged(struct hm_http_call *call, const struct page_services *services)
+{
+    hm_http_respond(call, 200,
+                    json_pack("{s:o, s:[], s:[]}", "version", hm_json_number(services->version),
+                              "changed", "services"));
+}
+
+static void get_page_services(struct hm_http_call *call, const struct hm_message *reply)
+{
+    struct page_services *services = call->own;
+    struct hm_message outcome;
+    if (!services) {
+        call->own = services = hm_arena_alloc(&call->arena, 1, sizeof *services);
+        services->is_update = hm_http_service_changes_since(
+            &call->api->service_changes, (uint64_t)hm_conf_integer(call->values, "since"),
+            &call->arena, &services->filter, &services->version);
+    }
+    if (services->is_update && services->filter.services_count == 0) {
+        respond_unchanged(call, services);
+    } else if (hm_http_list_instances(call, reply, &services->filter, add_page, &outcome) &&
+               (hm_http_listing_is_unknown(&outcome) ||
+                !hm_http_refused(call, &outcome, HM_MSG_instances_reply))) {
+        end_response(services, &call->listing->printer);
+        hm_http_listing_respond(call);
+    }
+}
+
+static const struct hm_conf_key keys[] = {
+    {"since", HM_CONF_INTEGER, .max = INT64_MAX, .absent = "all services",
+     .help = "`version` of the previous response; `changed` then lists the services that the "
+             "response replaces, or is null if the response has all services"},
+};
+
+const struct hm_http_route hm_http_get_page_services = {
+    .method = "GET",
+    .path = "/ui/services",
+    .right = HM_HTTP_READ,
+    .shared = true,
+    .help = "list instances in the compact format of the web UI. This path is not a stable "
+            "interface; other clients should use /services",
+    .parameters = {keys, HM_COUNT(keys), "Request parameters."},
+    .handle = get_page_services,
+    .example = "$URL/ui/services",
+    .answer = "{\"version\": 7340032, \"changed\": null, \"services\": []}",
+    .varying = "changed",
+};

@@ -1,0 +1,66 @@
+#include "modules/roles/http/routes/survey_request.h"
+
+#include "modules/roles/http/server/api.h"
+
+bool hm_http_survey_continue(struct hm_http_call *call, const struct hm_message *reply,
+                             struct hm_cluster_survey *survey, hm_http_page_handler *add_page)
+{
+    static const struct hm_instances_page_query all_instances;
+    struct hm_message outcome;
+    if (!reply) {
+        survey->modules = &call->api->control_sides;
+    } else if (survey->step != HM_SURVEY_SERVICES) {
+        hm_cluster_survey_record_reply(survey, reply);
+    } else if (hm_http_list_instances(call, reply, &all_instances, add_page, &outcome)) {
+        hm_cluster_survey_record_reply(survey, &outcome);
+    } else {
+        return false;
+    }
+    struct hm_message query;
+    if (!hm_cluster_survey_next_query(survey, &query)) {
+        return true;
+    }
+    if (query.kind == HM_MSG_instances_page_query) {
+        hm_http_listing_start(call, &query.instances_page_query);
+    } else {
+        hm_http_query(call, &query, 0);
+    }
+    return false;
+}
+
+static void free_survey(void *survey)
+{
+    hm_cluster_survey_fini(survey);
+}
+
+static void add_to_own_survey(struct hm_http_call *call, const struct hm_instances_reply *page)
+{
+    struct hm_cluster_survey *survey = call->own;
+    hm_service_survey_add_page(&survey->services, page);
+}
+
+static void create_own_survey(struct hm_http_call *call)
+{
+    call->own = hm_arena_alloc(&call->arena, 1, sizeof(struct hm_cluster_survey));
+    call->free_user_data = free_survey;
+}
+
+struct hm_cluster_survey *hm_http_survey_run(struct hm_http_call *call,
+                                             const struct hm_message *reply)
+{
+    if (!reply) {
+        create_own_survey(call);
+    }
+    return hm_http_survey_continue(call, reply, call->own, add_to_own_survey) ? call->own : nullptr;
+}
+
+struct hm_cluster_survey *hm_http_survey_voters(struct hm_http_call *call,
+                                                const struct hm_message *reply)
+{
+    if (call->own) {
+        return hm_http_survey_run(call, reply);
+    }
+    create_own_survey(call);
+    hm_cluster_survey_limit_to_voters(call->own, reply);
+    return hm_http_survey_continue(call, nullptr, call->own, nullptr) ? call->own : nullptr;
+}

@@ -1,0 +1,75 @@
+#include "ngx_hivemind/http/request/location_settings.h"
+
+#include "core/base/search.h"
+#include "ngx_hivemind/common/upstream_directive.h"
+#include "ngx_hivemind/http/request/cache_bypass.h"
+#include "ngx_hivemind/http/request/request_log.h"
+#include "ngx_hivemind/http/servers/block_access.h"
+
+void *ngx_http_hivemind_create_main_settings(ngx_conf_t *cf)
+{
+    return ngx_pcalloc(cf->pool, sizeof(struct ngx_http_hivemind_main_settings));
+}
+
+void *ngx_http_hivemind_create_location(ngx_conf_t *cf)
+{
+    struct ngx_http_hivemind_location *location = ngx_pcalloc(cf->pool, sizeof *location);
+    if (location) {
+        location->implicit_default = NGX_CONF_UNSET;
+        location->site_rules = NGX_CONF_UNSET;
+    }
+    return location;
+}
+
+/* The location configuration of these modules begins with a ngx_http_upstream_conf_t. */
+static bool is_proxying_module(const ngx_module_t *module)
+{
+    static const char *const names[] = {"ngx_http_proxy_module",   "ngx_http_grpc_module",
+                                        "ngx_http_fastcgi_module", "ngx_http_uwsgi_module",
+                                        "ngx_http_scgi_module",    "ngx_http_memcached_module"};
+    return HM_FIND(names, HM_COUNT(names), name, ngx_strcmp(module->name, *name) == 0);
+}
+
+/* Returns the upstream with `hivemind` that the current block names without a variable, or NULL.
+ * Notes each upstream of the block in `server`. */
+static const struct ngx_hivemind_upstream *
+note_block_upstreams(const ngx_conf_t *cf, struct ngx_http_hivemind_location *server)
+{
+    const ngx_http_conf_ctx_t *block = cf->ctx;
+    for (ngx_module_t **module = cf->cycle->modules; *module; module++) {
+        const ngx_http_upstream_conf_t *settings =
+            is_proxying_module(*module) ? block->loc_conf[(*module)->ctx_index] : NULL;
+        if (!settings || !settings->upstream) {
+            continue;
+        }
+        const struct ngx_hivemind_upstream *upstream =
+            settings->upstream->srv_conf
+                ? ngx_http_conf_upstream_srv_conf(settings->upstream, ngx_http_hivemind_module)
+                : NULL;
+        if (upstream && upstream->name.data) {
+            server->uses_cluster = true;
+            return upstream;
+        }
+        server->other_upstream = settings->upstream;
+    }
+    return NULL;
+}
+
+char *ngx_http_hivemind_merge_location(ngx_conf_t *cf, void *parent, void *child)
+{
+    struct ngx_http_hivemind_location *location = child;
+    ngx_http_core_loc_conf_t *core = ngx_http_conf_get_module_loc_conf(cf, ngx_http_core_module);
+    const ngx_http_core_srv_conf_t *server =
+        ngx_http_conf_get_module_srv_conf(cf, ngx_http_core_module);
+    const struct ngx_hivemind_upstream *upstream =
+        note_block_upstreams(cf, ngx_http_hivemind_get_server_settings(server));
+    location->body_bytes_max = core->client_max_body_size;
+    if (upstream && upstream->by_vhost) {
+        core->client_max_body_size = 0;
+    }
+    ngx_http_hivemind_lift_guarded_timeouts(server, core);
+    if (ngx_http_hivemind_merge_request_log(cf, parent, child) != NGX_OK) {
+        return NGX_CONF_ERROR;
+    }
+    return ngx_http_hivemind_add_cache_condition(cf, parent, child);
+}

@@ -1,0 +1,97 @@
+#include "ngx_hivemind/http/servers/block_access.h"
+
+#include "core/base/search.h"
+#include "core/base/socket_address.h"
+#include "ngx_hivemind/http/request/location_settings.h"
+#include "ngx_hivemind/http/request/trusted_peer.h"
+#include "ngx_hivemind/protocol/service_blocks.h"
+
+/* The longest timeout that a 32-bit nginx can represent, in whole days. */
+static constexpr ngx_msec_t UNLIMITED_MS = 24 * 24 * 3600 * 1000;
+/* The time for a slow client to read the megabytes in a socket's send buffer. It is finite, because
+ * TCP does not notice that the proxy of an idle connection has lost power. */
+static constexpr ngx_msec_t SEND_BUFFER_MS = 3600 * 1000;
+
+static bool is_guarded(const ngx_http_request_t *r)
+{
+    const ngx_http_core_srv_conf_t *server = ngx_http_get_module_srv_conf(r, ngx_http_core_module);
+    return ngx_http_hivemind_get_server_settings(server)->is_guarded;
+}
+
+/* Runs for each request, so that a revocation also ends a kept-alive connection. A response would
+ * reach the client of a wrongly refused nginx, whereas a closed connection makes that nginx retry
+ * at another instance. */
+static ngx_int_t check_peer(ngx_http_request_t *r)
+{
+    if (!is_guarded(r)) {
+        return NGX_DECLINED;
+    }
+    const struct hm_addr peer = hm_socket_addr(r->connection->sockaddr);
+    if (ngx_http_hivemind_is_nginx_machine(r->connection, &peer)) {
+        return NGX_DECLINED;
+    }
+    ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                  "hivemind: closing the connection from %V: this port admits only this machine "
+                  "and the member addresses of the nginx nodes. Request the site through nginx",
+                  &r->connection->addr_text);
+    return NGX_HTTP_CLOSE;
+}
+
+/* Under `satisfy any`, this result overrides `deny all`. The request has passed check_peer. */
+static ngx_int_t grant_access(ngx_http_request_t *r)
+{
+    return is_guarded(r) ? NGX_OK : NGX_DECLINED;
+}
+
+static bool has_guarded_name(const ngx_http_core_srv_conf_t *server)
+{
+    return HM_FIND(
+        (ngx_http_server_name_t *)server->server_names.elts, server->server_names.nelts, item,
+        hm_text_is((struct hm_bytes){item->name.data, item->name.len}, HM_NGINX_GUARDED_NAME));
+}
+
+/* The proxy reads a response only as fast as its client does. Through the large buffers between two
+ * nginx workers, a steady but slow client looks stalled. The proxy sees the client's real progress,
+ * and closes both connections if the client stalls. */
+void ngx_http_hivemind_lift_guarded_timeouts(const ngx_http_core_srv_conf_t *server,
+                                             ngx_http_core_loc_conf_t *location)
+{
+    if (!has_guarded_name(server)) {
+        return;
+    }
+    location->send_timeout = UNLIMITED_MS;
+    /* The proxy also closes first after a response. Linux discards the unsent data of a closed
+     * socket if the peer's receive window stays shut for a few minutes. */
+    location->keepalive_timeout = SEND_BUFFER_MS;
+    location->lingering_close = NGX_HTTP_LINGERING_ALWAYS;
+    location->lingering_time = SEND_BUFFER_MS;
+    location->lingering_timeout = SEND_BUFFER_MS;
+}
+
+/* nginx runs the handlers of a phase from the end of the list, so `handler` precedes those of the
+ * built-in modules, such as realip and access. */
+static bool add_handler(ngx_http_phase_t *phase, ngx_http_handler_pt handler)
+{
+    ngx_http_handler_pt *slot = ngx_array_push(&phase->handlers);
+    if (slot) {
+        *slot = handler;
+    }
+    return slot != nullptr;
+}
+
+ngx_int_t ngx_http_hivemind_guard_servers(ngx_conf_t *cf, ngx_http_core_main_conf_t *core)
+{
+    bool has_guarded_server = false;
+    HM_EACH((ngx_http_core_srv_conf_t **)core->servers.elts, core->servers.nelts, server) {
+        if (has_guarded_name(*server)) {
+            ngx_http_hivemind_get_server_settings(*server)->is_guarded = true;
+            has_guarded_server = true;
+        }
+    }
+    if (!has_guarded_server) {
+        return NGX_OK;
+    }
+    const bool is_added = add_handler(&core->phases[NGX_HTTP_POST_READ_PHASE], check_peer) &&
+                          add_handler(&core->phases[NGX_HTTP_ACCESS_PHASE], grant_access);
+    return is_added ? NGX_OK : NGX_ERROR;
+}
