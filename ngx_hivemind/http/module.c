@@ -1,6 +1,5 @@
 /* The HTTP module: its directives, and the places where nginx calls it. */
 #include "ngx_hivemind/http/request/module.h"
-#include "ngx_hivemind/http/upstream/idle_sweep.h"
 
 #include "ngx_hivemind/common/attempts.h"
 #include "ngx_hivemind/http/request/error_page.h"
@@ -18,6 +17,7 @@
 #include "ngx_hivemind/http/status/readiness_page.h"
 #include "ngx_hivemind/http/status/status_page.h"
 #include "ngx_hivemind/http/upstream/backend_tls.h"
+#include "ngx_hivemind/http/upstream/idle_sweep.h"
 #include "ngx_hivemind/http/upstream_directive.h"
 #include "ngx_hivemind/http/variables.h"
 #include "ngx_hivemind/process/configuration.h"
@@ -74,6 +74,14 @@ static ngx_int_t finish_configuration(ngx_conf_t *cf)
     return ngx_http_hivemind_check_upstreams(cf);
 }
 
+static char *merge_location(ngx_conf_t *cf, void *parent, void *child)
+{
+    ngx_http_hivemind_lift_guarded_timeouts(
+        ngx_http_conf_get_module_srv_conf(cf, ngx_http_core_module),
+        ngx_http_conf_get_module_loc_conf(cf, ngx_http_core_module));
+    return ngx_http_hivemind_merge_location(cf, parent, child);
+}
+
 static ngx_int_t init_worker(ngx_cycle_t *cycle)
 {
     ngx_http_hivemind_start_idle_sweep(cycle);
@@ -104,7 +112,7 @@ static ngx_http_module_t context = {
     .create_main_conf = ngx_http_hivemind_create_main_settings,
     .create_srv_conf = ngx_http_hivemind_create_upstream_conf,
     .create_loc_conf = ngx_http_hivemind_create_location,
-    .merge_loc_conf = ngx_http_hivemind_merge_location,
+    .merge_loc_conf = merge_location,
 };
 
 ngx_module_t ngx_http_hivemind_module = {

@@ -4,7 +4,6 @@
 #include "ngx_hivemind/common/upstream_directive.h"
 #include "ngx_hivemind/http/request/cache_bypass.h"
 #include "ngx_hivemind/http/request/request_log.h"
-#include "ngx_hivemind/http/servers/block_access.h"
 
 void *ngx_http_hivemind_create_main_settings(ngx_conf_t *cf)
 {
@@ -67,7 +66,6 @@ char *ngx_http_hivemind_merge_location(ngx_conf_t *cf, void *parent, void *child
     if (upstream && upstream->by_vhost) {
         core->client_max_body_size = 0;
     }
-    ngx_http_hivemind_lift_guarded_timeouts(server, core);
     if (ngx_http_hivemind_merge_request_log(cf, parent, child) != NGX_OK) {
         return NGX_CONF_ERROR;
     }
