@@ -47,7 +47,13 @@ NGINX_BELOW = CORE + [ABI, "core/conf", "core/io", "core/private_api", "core/rol
 NGINX = ["ngx_hivemind/" + f for f in ("routing", "https", "node")]
 # The folders whose files use nginx's API.
 NGINX_API = ["ngx_hivemind/" + f for f in ("process", "common", "http", "stream")]
+# The layers of the HTTP module, lowest first. The files of http/ itself are above all of them.
+NGINX_HTTP = ["ngx_hivemind/http/" + f for f in ("request", "servers", "upstream", "site_steps", "backend_steps", "status")]
 NGINX_TOP_FILES_MAX = 10
+HTTP_ROLE = "modules/roles/http"
+HTTP_ROLE_BELOW = FOUNDATION + IO + [ABI, "core/conf", "core/private_api/host_services.h", OUTPUT, MODULE_LOADER, CLI + "/problems",
+                                     "core/private_api/notice_calls.h", "dns_processor/protocol/messages.h",
+                                     "ngx_hivemind/protocol/requests.h", "modules/sites/files"]
 LAYERS = {
     "core/base": [],
     "core/wire": ["core/base"],
@@ -93,8 +99,10 @@ LAYERS = {
     "dns_processor": DNS_BELOW,
     "ngx_hivemind/protocol": FOUNDATION + [ABI],
     "ngx_hivemind/config_reader": [ABI, "core/base", "core/io"],
+    "ngx_hivemind/routing/table": NGINX_BELOW,
     **{layer: NGINX_BELOW + NGINX[:i] for i, layer in enumerate(NGINX)},
     **{layer: NGINX_BELOW + NGINX + NGINX_API[:min(i, 2)] for i, layer in enumerate(NGINX_API)},  # stream/ does not use http/
+    **{layer: NGINX_BELOW + NGINX + NGINX_API[:2] + NGINX_HTTP[:i] for i, layer in enumerate(NGINX_HTTP)},
     "ngx_hivemind": NGINX_BELOW,
     "modules": FOUNDATION + [ABI, "core/private_api", "core/name_registry", "core/conf", IO[0]],
     "modules/sites/files": FOUNDATION + [ABI, "core/conf", "core/state/membership/feature_hold.h", OUTPUT],
@@ -103,9 +111,9 @@ LAYERS = {
     "modules/roles/host": FOUNDATION + [ABI, "core/private_api", "core/conf", IO[0], "modules/modules.h", MODULE_LOADER,
                                         "core/io/os/interface_addresses.h", "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],
     "modules/roles/host/health_checks/run_checks.c": BELOW_CLI + [CLI, "modules/roles/host/health_checks/check_run.h"],
-    "modules/roles/http": FOUNDATION + IO + [ABI, "core/conf", "core/private_api/host_services.h", OUTPUT, MODULE_LOADER, CLI + "/problems",
-                                             "core/private_api/notice_calls.h", "dns_processor/protocol/messages.h",
-                                             "ngx_hivemind/protocol/requests.h", "modules/sites/files"],
+    HTTP_ROLE + "/server": HTTP_ROLE_BELOW,
+    HTTP_ROLE + "/routes": HTTP_ROLE_BELOW + [HTTP_ROLE + "/server"],
+    HTTP_ROLE: HTTP_ROLE_BELOW,
     "modules/roles/names": [ABI, "core/name_registry", CLI, "modules/modules.h"],
     "modules/roles/store": [ABI],
     "modules/extensions/consul": FOUNDATION + IO + [ABI, "core/conf", "core/state", OUTPUT, "modules/roles/http",
@@ -410,12 +418,12 @@ def nginx_layout(tree):
     sources = [path for path in tree.c if is_under(path, "ngx_hivemind")]
     for path in sources:
         uses_api = re.search(r"\bngx_\w+_t\b|<ngx_\w+\.h>", tree.code[path])
-        if layer_of(path) not in ["ngx_hivemind", *NGINX_API]:
+        if layer_of(path) not in ["ngx_hivemind", *NGINX_API, *NGINX_HTTP]:
             if uses_api:
                 yield f"{path}: code that uses nginx's API belongs in one of: {', '.join(NGINX_API)}"
         elif not re.search(r"\bngx_\w", tree.code[path]):
             yield f"{path}: does not use nginx's API; move the file to a lower layer, such as ngx_hivemind/routing"
-        if path.endswith(".h") and layer_of(path) in NGINX_API:
+        if path.endswith(".h") and layer_of(path) in NGINX_API + NGINX_HTTP:
             source = tree.code.get(path[:-1] + "c", "")
             for name in re.findall(r"^(?!typedef\b)(?:[\w\[][^;={}()]*?\b)?(ngx_\w+)\([^;{}]*\);", tree.code[path], re.M):
                 if not re.search(rf"\b{name}\([^;{{}}]*\)\n\{{", source):

@@ -60,11 +60,12 @@ END
     printf "dns_plugins = {\n  'low': [],\n  'high': ['low'],\n}\n" >"$tree/modules/dns/meson.build"
     touch "$tree"/modules/dns/{low,high}/tests/meson.build "$tree/modules/dns/low/low.h"
     printf '#include "modules/dns/low/low.h"\n' >"$tree/modules/dns/high/high.h"
-    mkdir -p "$tree"/modules/commands/doctor "$tree"/ngx_hivemind/{process,http}
+    mkdir -p "$tree"/modules/commands/doctor "$tree"/ngx_hivemind/{process,http/request,http/site_steps,routing} "$tree"/modules/roles/http/routes
     printf "  '%s': [],\n" good doctor >"$tree/modules/meson.build"
     printf "base_sources = files('low.c')\n" >"$tree/core/base/meson.build"
     printf 'hm_doctor_run check_good;\n' >"$tree/modules/commands/doctor/doctor.h"
-    printf '#include <ngx_core.h>\n' | tee "$tree/ngx_hivemind/process/configuration.h" >"$tree/ngx_hivemind/http/outcome.h"
+    printf '#include <ngx_core.h>\n' | tee "$tree/ngx_hivemind/process/configuration.h" "$tree"/ngx_hivemind/http/{request/outcome.h,site_steps/login.h} >"$tree/ngx_hivemind/http/variables.h"
+    touch "$tree/ngx_hivemind/routing/load_balancer.h" "$tree"/modules/roles/http/{settings.h,routes/route_table.h}
     mkdir -p "$tree"/core/programs/hivemind "$tree"/modules/roles/control
     touch "$tree/core/programs/hivemind/program.h" "$tree/modules/roles/control/commands.h"
     printf 'output = declare_dependency()\n' >"$tree/core/programs/hivemind/meson.build"
@@ -115,8 +116,13 @@ planted layers core/programs/hivemind/output/up.c '#include "core/programs/hivem
 planted layers core/programs/lite/beside.c '#include "core/programs/hivemind/program.h"\n'
 planted layers dns_processor/protocol/up.c '#include "dns_processor/records/ldns_records.h"\n'
 planted layers ngx_hivemind/protocol/up.c '#include "ngx_hivemind/process/configuration.h"\n'
-planted layers ngx_hivemind/process/up.c '#include "ngx_hivemind/http/outcome.h"\nngx_int_t x;\n'
-planted layers ngx_hivemind/stream/beside.c '#include "ngx_hivemind/http/outcome.h"\nngx_int_t x;\n'
+planted layers ngx_hivemind/process/up.c '#include "ngx_hivemind/http/request/outcome.h"\nngx_int_t x;\n'
+planted layers ngx_hivemind/stream/beside.c '#include "ngx_hivemind/http/request/outcome.h"\nngx_int_t x;\n'
+planted layers ngx_hivemind/routing/table/up.c '#include "ngx_hivemind/routing/load_balancer.h"\n'
+planted layers ngx_hivemind/http/request/up.c '#include "ngx_hivemind/http/site_steps/login.h"\nngx_int_t x;\n'
+planted layers ngx_hivemind/http/status/up.c '#include "ngx_hivemind/http/variables.h"\nngx_int_t x;\n'
+planted layers modules/roles/http/server/up.c '#include "modules/roles/http/routes/route_table.h"\n'
+planted layers modules/roles/http/routes/up.c '#include "modules/roles/http/settings.h"\n'
 planted layers modules/sites/up.c '#include "modules/roles/control/commands.h"\n'
 planted adapters dns_processor/rows.def '#include "modules/dns/low/low.h"\n'
 planted adapters dns_processor/server/generated.c '#include "modules/module_list.h"\n'
@@ -128,8 +134,8 @@ planted build-files core/wire/meson.build "static_library('wire', base_sources)\
 planted build-files modules/roles/good/meson.build "static_library('shared', 'shared.c')\n"
 planted admin-hooks modules/roles/good/checks.h 'void check_good(struct hm_doctor *doctor);\n'
 planted nginx-layout ngx_hivemind/ngx_table.c 'int x;\n'
-planted nginx-layout ngx_hivemind/routing/table.c 'ngx_int_t x;\n'
-planted nginx-layout ngx_hivemind/http/outcome.h 'void ngx_defined_elsewhere(void);\n'
+planted nginx-layout ngx_hivemind/routing/table/table.c 'ngx_int_t x;\n'
+planted nginx-layout ngx_hivemind/http/request/outcome.h 'void ngx_defined_elsewhere(void);\n'
 planted nginx-layout ngx_hivemind/README.md '\x60moved.c\x60\n'
 planted nginx-layout ngx_hivemind/README.md "$(seq 100)"
 planted core-readme core/README.md '`base/` has `base/missing.c`.\n'
