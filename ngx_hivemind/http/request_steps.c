@@ -3,7 +3,7 @@
  * goes to nginx.
  *
  * Before the steps, server_selection.c has chosen the `server` block, and block_access.c has
- * checked the peer of a guarded block. */
+ * checked the peer of a service block. */
 #include "ngx_hivemind/http/request_steps.h"
 
 #include "ngx_hivemind/http/backend_steps/backend.h"

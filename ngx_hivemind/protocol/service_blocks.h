@@ -1,4 +1,4 @@
-/* Guarded blocks: the `server` blocks that `hivemind announce` writes for an instance that nginx
+/* Service blocks: the `server` blocks that `hivemind announce` writes for an instance that nginx
  * itself provides. The module recognizes such a block by its names, because release 2.1 must still
  * load the block, and would reject a new directive. */
 #pragma once

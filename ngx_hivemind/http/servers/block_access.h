@@ -1,4 +1,4 @@
-/* Restricts the guarded blocks (protocol/service_blocks.h) to this machine and the nginx members,
+/* Restricts the service blocks (protocol/service_blocks.h) to this machine and the nginx members,
  * and leaves the timeouts for slow clients to those proxies. */
 #pragma once
 
