@@ -50,7 +50,6 @@ NGINX_API = ["ngx_hivemind/" + f for f in ("process", "common", "http", "stream"
 # The layers of the HTTP module, lowest first. The files of http/ itself are above all of them.
 NGINX_HTTP = ["ngx_hivemind/http/" + f for f in ("request", "servers", "upstream", "site_steps", "backend_steps", "status")]
 NGINX_TOP_FILES_MAX = 10
-HTTP_ROLE = "modules/roles/http"
 HTTP_ROLE_BELOW = FOUNDATION + IO + [ABI, "core/conf", "core/private_api/host_services.h", OUTPUT, MODULE_LOADER, CLI + "/problems",
                                      "core/private_api/notice_calls.h", "dns_processor/protocol/messages.h",
                                      "ngx_hivemind/protocol/requests.h", "modules/sites/files"]
@@ -111,9 +110,8 @@ LAYERS = {
     "modules/roles/host": FOUNDATION + [ABI, "core/private_api", "core/conf", IO[0], "modules/modules.h", MODULE_LOADER,
                                         "core/io/os/interface_addresses.h", "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],
     "modules/roles/host/health_checks/run_checks.c": BELOW_CLI + [CLI, "modules/roles/host/health_checks/check_run.h"],
-    HTTP_ROLE + "/server": HTTP_ROLE_BELOW,
-    HTTP_ROLE + "/routes": HTTP_ROLE_BELOW + [HTTP_ROLE + "/server"],
-    HTTP_ROLE: HTTP_ROLE_BELOW,
+    "modules/roles/http/server": HTTP_ROLE_BELOW,
+    **{"modules/roles/http" + f: HTTP_ROLE_BELOW + ["modules/roles/http/server"] for f in ("/routes", "")},
     "modules/roles/names": [ABI, "core/name_registry", CLI, "modules/modules.h"],
     "modules/roles/store": [ABI],
     "modules/extensions/consul": FOUNDATION + IO + [ABI, "core/conf", "core/state", OUTPUT, "modules/roles/http",
