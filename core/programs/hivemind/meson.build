@@ -65,6 +65,7 @@ cli_files_without_main = files(
   'framework/printer.c',
   'framework/prompt.c',
   'framework/machine_history.c',
+  'framework/reply_printer.c',
   'framework/reviews.c',
   'framework/settings_reader.c',
 )

@@ -5,6 +5,7 @@
 #include "core/base/utf8.h"
 #include "core/io/os/port_lookup.h"
 #include "core/programs/hivemind/local_system/program.h"
+#include "core/programs/hivemind/output/show.h"
 #include "core/service/check_tag.h"
 
 #include <hivemind/system.h>

@@ -3,6 +3,7 @@
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
 #include "core/programs/hivemind/framework/reviews.h"
+#include "core/programs/hivemind/output/show.h"
 #include "modules/sites/commands.h"
 #include "modules/sites/declared/site_arguments.h"
 #include "modules/sites/files/redirect_loops.h"

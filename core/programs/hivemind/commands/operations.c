@@ -5,6 +5,7 @@
 #include "core/programs/hivemind/commands/services/drain_wait.h"
 #include "core/programs/hivemind/commands/services/health_wait.h"
 #include "core/programs/hivemind/commands/services/propagation_output.h"
+#include "core/programs/hivemind/framework/reply_printer.h"
 #include "core/programs/hivemind/output/request_builder.h"
 #include "core/programs/hivemind/problems/problem_query.h"
 #include "core/programs/hivemind/problems/voter_state.h"

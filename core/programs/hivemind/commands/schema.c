@@ -3,6 +3,7 @@
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/framework/plugin_loading/filter_schema.h"
 #include "core/programs/hivemind/framework/settings_reader.h"
+#include "core/programs/hivemind/output/show.h"
 
 #include <stdio.h>
 

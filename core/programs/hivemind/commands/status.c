@@ -1,5 +1,6 @@
 /* `hivemind status`: prints a node's health summary, then its status fields. */
 #include "core/programs/hivemind/framework/cli.h"
+#include "core/programs/hivemind/framework/reply_printer.h"
 #include "core/wire/node_conditions.h"
 
 #include <stdio.h>

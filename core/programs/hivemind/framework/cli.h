@@ -2,7 +2,8 @@
 #pragma once
 
 #include "core/io/control_socket/control_socket.h"
-#include "core/programs/hivemind/output/show.h"
+#include "core/programs/hivemind/output/json.h"
+#include "core/programs/hivemind/output/text_table.h"
 #include "core/wire/message.h"
 
 #include <hivemind/base.h>
@@ -211,11 +212,6 @@ void hm_check_trim(const struct hm_invocation *invocation, struct argp_state *st
 
 /* ---- printer.c ---- */
 
-/* Prints a reply as JSON or as a table, as --format says. */
-void hm_print_reply(const struct hm_invocation *invocation, const struct hm_message *reply);
-/* Calls hm_client_answer, and prints the reply. */
-int hm_client_show(struct hm_invocation *invocation, const struct hm_message *request,
-                   uint32_t wait_ms, enum hm_message_kind want);
 void hm_text_table_print(const struct hm_text_table *table);
 /* Prints the value on several lines, and releases it. */
 void hm_json_print(json_t *json);

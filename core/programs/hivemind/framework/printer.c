@@ -3,7 +3,6 @@
 
 #include "core/base/release.h"
 #include "core/base/secrets.h"
-#include "core/base/utf8.h"
 #include "core/io/os/journald.h"
 
 #include <stdarg.h>
@@ -14,38 +13,6 @@ void hm_text_table_print(const struct hm_text_table *table)
     HM_LOCAL(hm_buf, text);
     hm_text_table_format(table, &text);
     fwrite(text.data, 1, text.size, stdout);
-}
-
-static void print_reply_as_json(const struct hm_message *reply)
-{
-    HM_LOCAL(hm_buf, json);
-    HM_LOCAL(hm_buf, text);
-    hm_show_print_json(reply, &(struct hm_json_printer){.out = &json, .is_indented = true});
-    hm_utf8_show_json(&text, hm_buf_view(&json));
-    hm_put_u8(&text, '\n');
-    fwrite(text.data, 1, text.size, stdout);
-}
-
-void hm_print_reply(const struct hm_invocation *invocation, const struct hm_message *reply)
-{
-    HM_LOCAL(hm_text_table, table);
-    if (invocation->options.json) {
-        print_reply_as_json(reply);
-    } else {
-        hm_show_table(reply, &table);
-        hm_text_table_print(&table);
-    }
-}
-
-int hm_client_show(struct hm_invocation *invocation, const struct hm_message *request,
-                   uint32_t wait_ms, enum hm_message_kind want)
-{
-    struct hm_message reply;
-    int code = hm_client_answer(&invocation->client, request, wait_ms, want, &reply);
-    if (code == EXIT_OK) {
-        hm_print_reply(invocation, &reply);
-    }
-    return code;
 }
 
 static void print_json(json_t *json, size_t flags)

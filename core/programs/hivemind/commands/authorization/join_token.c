@@ -8,6 +8,7 @@
 #include "core/io/disk/token_file.h"
 #include "core/programs/hivemind/commands/authorization/name_lists.h"
 #include "core/programs/hivemind/framework/machine_history.h"
+#include "core/programs/hivemind/framework/reply_printer.h"
 #include "core/service/availability.h"
 #include "core/service/lost_check.h"
 #include "core/state/authorization/authorization.h"

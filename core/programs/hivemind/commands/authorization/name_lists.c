@@ -1,5 +1,7 @@
 #include "core/programs/hivemind/commands/authorization/name_lists.h"
 
+#include "core/programs/hivemind/framework/reply_printer.h"
+
 #include <ctype.h>
 #include <string.h>
 

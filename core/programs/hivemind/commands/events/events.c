@@ -9,6 +9,7 @@
 #include "core/programs/hivemind/framework/plugin_loading/module_loader.h"
 #include "core/programs/hivemind/output/request_builder.h"
 #include "core/programs/hivemind/output/service_errors.h"
+#include "core/programs/hivemind/output/show.h"
 #include "core/programs/hivemind/problems/problem_tracking.h"
 #include "core/state/view/members.h"
 

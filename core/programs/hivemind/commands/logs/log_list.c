@@ -1,5 +1,6 @@
 /* `hivemind log list` and `log members`. */
 #include "core/programs/hivemind/commands/logs/log.h"
+#include "core/programs/hivemind/framework/reply_printer.h"
 
 #include <string.h>
 

@@ -8,6 +8,7 @@
 #include "core/programs/hivemind/commands/services/propagation_output.h"
 #include "core/programs/hivemind/commands/services/setting_warnings.h"
 #include "core/programs/hivemind/local_system/http_probe.h"
+#include "core/programs/hivemind/output/show.h"
 #include "core/service/availability.h"
 #include "core/service/check_tag.h"
 #include "core/service/dropped_settings.h"

@@ -1,6 +1,7 @@
 #include "core/programs/hivemind/commands/services/propagation_output.h"
 
 #include "core/programs/hivemind/local_system/port_owner.h"
+#include "core/programs/hivemind/output/show.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,7 @@
 /* `hivemind services`: lists the instances of services, and why some are not served. Their columns,
  * and the order, are in core/programs/hivemind/output/command_columns.c. */
 #include "core/programs/hivemind/framework/cli.h"
+#include "core/programs/hivemind/framework/reply_printer.h"
 #include "core/service/availability.h"
 #include "core/service/managed_check.h"
 #include "core/service/relay_tag.h"
