@@ -2,6 +2,11 @@
 #include "core/base/release.h"
 #include "core/io/os/crash_report.h"
 #include "core/io/os/process.h"
+#include "core/programs/hivemind/commands/authorization/commands.h"
+#include "core/programs/hivemind/commands/commands.h"
+#include "core/programs/hivemind/commands/events/commands.h"
+#include "core/programs/hivemind/commands/logs/commands.h"
+#include "core/programs/hivemind/commands/services/commands.h"
 #include "core/programs/hivemind/framework/cli.h"
 
 #include <errno.h>
@@ -40,7 +45,7 @@ static const struct hm_help_section sections[] = {
     {0},
 };
 
-const struct hm_command hm_command_hivemind = {
+static const struct hm_command outermost = {
     .doc = "Self-hosted service discovery for nginx and DNS.\v\n"
            "To read the manual, run `hivemind help topics` or `hivemind help WORD`.\n"
            "Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 unreachable, 5 degraded.",
@@ -97,5 +102,5 @@ int main(int argc, char **argv)
     argp_program_version = "hivemind " HM_VERSION;
     argp_err_exit_status = EXIT_USAGE;
     argv[0] = name;
-    return close_output(hm_command_main(&hm_command_hivemind, argc, argv));
+    return close_output(hm_command_main(&outermost, argc, argv));
 }

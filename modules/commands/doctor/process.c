@@ -1,4 +1,5 @@
 /* Checks of the node's process, and of the unit that runs it. */
+#include "core/programs/hivemind/commands/commands.h"
 #include "modules/commands/doctor/checks.h"
 
 #include "core/base/release.h"

@@ -1,4 +1,5 @@
 /* `hivemind names`: registers, checks and releases unique names for applications. */
+#include "core/programs/hivemind/commands/services/commands.h"
 #include "core/programs/hivemind/commands/logs/log.h"
 #include "modules/roles/names/columns.h"
 

@@ -1,13 +1,9 @@
 /* Tests loading the modules as shared objects, as the daemon does. MODULES is their directory. */
-#include "core/programs/hivemind/framework/cli.h"
 #include "tests/unit/module_fixture.h"
 #include "tests/unit/test.h"
 
 #include <dlfcn.h>
 #include <stdio.h>
-
-/* Replaces the definition in main.c, the only file of the program that this test lacks. */
-const struct hm_command hm_command_hivemind;
 
 static void *load(const char *name, const struct hm_module **module)
 {

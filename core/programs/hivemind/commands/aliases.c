@@ -1,4 +1,5 @@
 /* Additional names for commands, for users of other service discovery systems. */
+#include "core/programs/hivemind/commands/services/commands.h"
 #include "core/programs/hivemind/framework/cli.h"
 
 const struct hm_command hm_command_nodes = {

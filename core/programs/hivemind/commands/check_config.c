@@ -3,6 +3,7 @@
 #include "core/io/os/systemd_notify.h"
 #include "core/io/os/text_file.h"
 #include "core/node/node.h"
+#include "core/programs/hivemind/commands/commands.h"
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/framework/installation.h"
 #include "core/programs/hivemind/framework/node_conflicts.h"

@@ -1,4 +1,5 @@
 /* `hivemind metrics`: prints a node's metrics in Prometheus' text format. */
+#include "core/programs/hivemind/commands/commands.h"
 #include "core/programs/hivemind/output/show.h"
 #include "core/wire/metrics_text.h"
 

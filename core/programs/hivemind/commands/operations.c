@@ -1,6 +1,7 @@
 /* The commands of core/programs/hivemind/output/operations.def, which are also routes of the HTTP
  * API. */
 #include "core/programs/hivemind/commands/services/block_options.h"
+#include "core/programs/hivemind/commands/services/commands.h"
 #include "core/programs/hivemind/commands/services/declared_services.h"
 #include "core/programs/hivemind/commands/services/drain_wait.h"
 #include "core/programs/hivemind/commands/services/health_wait.h"

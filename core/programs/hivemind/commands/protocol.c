@@ -1,4 +1,5 @@
 /* `hivemind protocol`: prints the reference of all messages, docs/internals/protocol.md. */
+#include "core/programs/hivemind/commands/commands.h"
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/framework/help_topics.h"
 

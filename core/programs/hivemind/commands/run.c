@@ -14,6 +14,7 @@
 #include "core/io/os/systemd_notify.h"
 #include "core/io/os/systemd_watchdog.h"
 #include "core/io/os/text_file.h"
+#include "core/programs/hivemind/commands/commands.h"
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/framework/node_paths.h"
 #include "core/programs/hivemind/framework/settings_reader.h"

@@ -1,5 +1,6 @@
 /* `hivemind schema`: prints the JSON Schema of the configuration, or its manual. */
 #include "core/conf/printer.h"
+#include "core/programs/hivemind/commands/commands.h"
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/framework/plugin_loading/filter_schema.h"
 #include "core/programs/hivemind/framework/settings_reader.h"

@@ -1,4 +1,5 @@
 /* `hivemind status`: prints a node's health summary, then its status fields. */
+#include "core/programs/hivemind/commands/commands.h"
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/framework/reply_printer.h"
 #include "core/wire/node_conditions.h"

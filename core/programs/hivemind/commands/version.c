@@ -1,4 +1,5 @@
 /* `hivemind version`: prints the version of this program. */
+#include "core/programs/hivemind/commands/commands.h"
 #include "core/programs/hivemind/framework/cli.h"
 
 #include <stdio.h>

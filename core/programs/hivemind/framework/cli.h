@@ -82,6 +82,7 @@ int hm_print_no_response(enum hm_status status, uint32_t waited_ms);
 /* The parsed command line. */
 struct hm_invocation {
     const struct hm_command *command;
+    const struct hm_command *outermost; /* the command that was passed to hm_command_main */
     char **call;               /* the NULL-terminated arguments, starting with the command's name */
     struct hm_options options; /* unset when the command is `is_local` */
     const char *words[HM_COMMAND_ARGUMENTS_MAX]; /* positional arguments; NULL: not given */
@@ -97,10 +98,6 @@ struct hm_operation {
     enum hm_message_kind answer;
     const struct hm_conf_key *parameters; /* arguments, then options; ends with {0} */
 };
-
-/* The `check` function of a command with an operation. Validates the parameters, and builds the
- * request in invocation->own, which is a struct hm_message. */
-void hm_operation_read_parameters(struct hm_invocation *invocation, struct argp_state *state);
 
 /* A section in the help of a group. */
 struct hm_help_section {
@@ -163,14 +160,10 @@ void hm_invocation_format(const struct hm_invocation *invocation, const char *se
 void hm_refuse_arguments(const struct hm_command *command, struct argp_state *state,
                          const char *surplus);
 
-/* Runs the command, or for a group the one that argv[1] names. argv[0] is the call so far, such as
- * "hivemind log"; argv is changed. Returns the exit code, or ends the program after a usage
+/* Runs the command, or for a group the one that argv[1] names. argv[0] is the name of the
+ * program; argv is changed. Returns the exit code, or ends the program after a usage
  * error. */
 int hm_command_main(const struct hm_command *command, int argc, char **argv);
-
-/* ---- operations.c: the commands that are also routes of the HTTP API ---- */
-
-int hm_run_services(struct hm_invocation *invocation);
 
 /* ---- module_commands.c: commands of modules ---- */
 
@@ -178,14 +171,6 @@ int hm_run_services(struct hm_invocation *invocation);
  * the command called `name`. Loads no other module if the module `name` has that command. The list
  * is NULL-terminated, and valid until the next call. */
 const struct hm_command *const *hm_module_commands(const char *name);
-
-/* ---- check_config.c ---- */
-
-/* Queries the node at `socket` for the changed keys in `file` (an absolute path) that require a
- * restart, and lists them in the empty buffer `keys`. HM_BAD_CONFIG: the node cannot load the
- * file, and `keys` has the reason. Any other error: the node uses another file, or does not
- * respond. */
-enum hm_status hm_query_restarts(const char *socket, const char *file, struct hm_buf *keys);
 
 /* ---- prompt.c ---- */
 
@@ -227,14 +212,3 @@ bool hm_succeeded_or_report(enum hm_status status, struct hm_buf *error);
 /* Prints the reason of a failed request or, without a reason, the status text. Returns the exit
  * code. */
 int hm_print_status_error(uint16_t status, struct hm_bytes reason);
-
-/* ---- the commands, most in separate files ---- */
-
-extern const struct hm_command hm_command_hivemind; /* the outermost group */
-
-extern const struct hm_command hm_command_announce, hm_command_check_config, hm_command_complete,
-    hm_command_control_status, hm_command_drain, hm_command_emit, hm_command_allow,
-    hm_command_revoke, hm_command_events, hm_command_log, hm_command_members, hm_command_metrics,
-    hm_command_protocol, hm_command_run, hm_command_schema, hm_command_services, hm_command_status,
-    hm_command_token, hm_command_undrain, hm_command_withdraw, hm_command_version, hm_command_nodes,
-    hm_command_register, hm_command_deregister;

@@ -186,16 +186,16 @@ static const struct hm_command *find_command(const struct hm_command *group, con
 
 /* Returns whether `hivemind help WORDS` refers to the manual instead of a command. If a command and
  * a topic have the same name, the topic wins, because the command also has --help. */
-static bool is_manual_request(int count, char **words)
+static bool is_manual_request(const struct hm_command *outermost, int count, char **words)
 {
     const struct hm_topic *topic = hm_topic_find(words[0]);
-    if (!find_command(&hm_command_hivemind, words[0])) {
+    if (!find_command(outermost, words[0])) {
         return true;
     }
     return count == 1 && topic && strcmp(topic->name, words[0]) == 0;
 }
 
-static int print_manual(int count, char **words)
+static int print_manual(const struct hm_command *outermost, int count, char **words)
 {
     if (count == 1 && strcmp(words[0], HM_TOPIC_LIST) == 0) {
         return hm_topics_print();
@@ -204,13 +204,17 @@ static int print_manual(int count, char **words)
     if (!topic) {
         return hm_topic_search(words, (size_t)count);
     }
-    if (find_command(&hm_command_hivemind, words[0])) {
+    if (find_command(outermost, words[0])) {
         printf("For the usage of the command, run `hivemind %s --help`.\n\n", words[0]);
     }
     return hm_topic_print(topic);
 }
 
-static int run_group(const struct hm_command *group, int argc, char **argv)
+static int run_command(const struct hm_command *outermost, const struct hm_command *command,
+                       int argc, char **argv);
+
+static int run_group(const struct hm_command *outermost, const struct hm_command *group, int argc,
+                     char **argv)
 {
     static const char *const help[] = {"help", "--help", "-h", "-?", NULL};
     static const char *const version[] = {"--version", "-V", NULL};
@@ -225,8 +229,8 @@ static int run_group(const struct hm_command *group, int argc, char **argv)
         puts(argp_program_version);
         return EXIT_OK;
     }
-    if (helps && group == &hm_command_hivemind && is_manual_request(argc - 2, argv + 2)) {
-        return print_manual(argc - 2, argv + 2);
+    if (helps && group == outermost && is_manual_request(outermost, argc - 2, argv + 2)) {
+        return print_manual(outermost, argc - 2, argv + 2);
     }
     if (helps) { /* "help log append" is "log append --help" */
         memmove(argv + 1, argv + 2, (size_t)(argc - 2) * sizeof *argv);
@@ -247,7 +251,7 @@ static int run_group(const struct hm_command *group, int argc, char **argv)
         char path[128];
         snprintf(path, sizeof path, "%s %s", argv[0], word);
         argv[1] = path;
-        return hm_command_main(command, argc - 1, argv + 1);
+        return run_command(outermost, command, argc - 1, argv + 1);
     }
     return unknown_command(group, argv[0], word);
 }
@@ -479,7 +483,8 @@ static bool starts_without_node(const struct hm_invocation *invocation)
     return command->local_option && hm_invocation_option(invocation, command->local_option);
 }
 
-static int run_one(const struct hm_command *called, int argc, char **argv)
+static int run_one(const struct hm_command *outermost, const struct hm_command *called, int argc,
+                   char **argv)
 {
     const struct hm_command *command = called->alias_of ? called->alias_of : called;
     const char *dashed = find_dashed(command, argc, argv);
@@ -504,7 +509,7 @@ static int run_one(const struct hm_command *called, int argc, char **argv)
                               .args_doc = command->words,
                               .doc = hm_buf_text(&doc),
                               .children = command->is_local ? NULL : children};
-    struct hm_invocation invocation = {.command = command, .call = argv};
+    struct hm_invocation invocation = {.command = command, .outermost = outermost, .call = argv};
     invocation.own = command->context_bytes ? hm_alloc(1, command->context_bytes) : NULL;
     /* Container labels are untrusted, so disable argp's built-in options, which include --HANG. */
     argp_parse(&argp, argc, argv, argc > 1 && strcmp(argv[1], "--label") == 0 ? ARGP_NO_HELP : 0,
@@ -521,10 +526,16 @@ static int run_one(const struct hm_command *called, int argc, char **argv)
     return code;
 }
 
-int hm_command_main(const struct hm_command *command, int argc, char **argv)
+static int run_command(const struct hm_command *outermost, const struct hm_command *command,
+                       int argc, char **argv)
 {
     if (command->verbs) {
-        return run_group(command, argc, argv);
+        return run_group(outermost, command, argc, argv);
     }
-    return run_one(command, argc, argv);
+    return run_one(outermost, command, argc, argv);
+}
+
+int hm_command_main(const struct hm_command *command, int argc, char **argv)
+{
+    return run_command(command, command, argc, argv);
 }

@@ -2,6 +2,7 @@
  * docs/completion/ pass the command line, and show the result: a line per candidate,
  * NAME<TAB>DESCRIPTION, or FILES where a file name is expected. */
 #include "core/base/words.h"
+#include "core/programs/hivemind/commands/commands.h"
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/framework/help_topics.h"
 #include "core/programs/hivemind/framework/plugin_loading/module_loader.h"
@@ -287,9 +288,9 @@ static void complete_name(const struct hm_command *group, const char *before, co
     }
 }
 
-static void complete_line(const struct line *line)
+static void complete_line(const struct hm_command *outermost, const struct line *line)
 {
-    const struct hm_command *group = &hm_command_hivemind;
+    const struct hm_command *group = outermost;
     const char *last = line->words[line->count - 1];
     for (size_t at = 1; at < line->count - 1; at++) {
         const struct hm_command *const *verb = hm_command_all(group);
@@ -341,7 +342,7 @@ static int run_complete(struct hm_invocation *invocation)
         line.words[line.count++] = text + size;
     }
     if (line.count > 1) {
-        complete_line(&line);
+        complete_line(invocation->outermost, &line);
     }
     return EXIT_OK;
 }

@@ -1,6 +1,7 @@
 /* `hivemind allow` and `revoke` (docs/security/node-keys.md). The leader returns typed results, and
  * all advice is composed here. */
 #include "core/conf/value.h"
+#include "core/programs/hivemind/commands/authorization/commands.h"
 #include "core/programs/hivemind/commands/authorization/join_token.h"
 #include "core/programs/hivemind/commands/authorization/log_votes.h"
 #include "core/programs/hivemind/commands/authorization/name_lists.h"

@@ -6,6 +6,7 @@
 #include "core/crypto/node_key.h"
 #include "core/io/disk/key_file.h"
 #include "core/io/disk/token_file.h"
+#include "core/programs/hivemind/commands/authorization/commands.h"
 #include "core/programs/hivemind/commands/authorization/name_lists.h"
 #include "core/programs/hivemind/framework/machine_history.h"
 #include "core/programs/hivemind/framework/reply_printer.h"

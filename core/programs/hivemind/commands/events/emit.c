@@ -1,4 +1,5 @@
 /* `hivemind emit`: sends a user event to all nodes, in the order of the log. */
+#include "core/programs/hivemind/commands/events/commands.h"
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/wire/limits.h"
 

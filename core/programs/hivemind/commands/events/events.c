@@ -1,4 +1,5 @@
 /* `hivemind events`: prints the events of the log in order, or passes them to a command. */
+#include "core/programs/hivemind/commands/events/commands.h"
 #include "core/programs/hivemind/commands/events/error_watch.h"
 #include "core/programs/hivemind/commands/events/event_cursor.h"
 #include "core/programs/hivemind/commands/events/event_delivery.h"

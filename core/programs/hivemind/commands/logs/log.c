@@ -1,6 +1,7 @@
 /* `hivemind log`: the group of commands for named logs, and those that create and change a log. */
 #include "core/programs/hivemind/commands/logs/log.h"
 
+#include "core/programs/hivemind/commands/logs/commands.h"
 #include "core/state/membership/feature_hold.h"
 
 #include <stdio.h>

@@ -3,6 +3,7 @@
 #include "core/conf/quoting.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/programs/hivemind/commands/services/block_options.h"
+#include "core/programs/hivemind/commands/services/commands.h"
 #include "core/programs/hivemind/commands/services/declared_services.h"
 #include "core/programs/hivemind/commands/services/health_wait.h"
 #include "core/programs/hivemind/commands/services/propagation_output.h"

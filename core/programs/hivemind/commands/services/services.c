@@ -1,5 +1,6 @@
 /* `hivemind services`: lists the instances of services, and why some are not served. Their columns,
  * and the order, are in core/programs/hivemind/output/command_columns.c. */
+#include "core/programs/hivemind/commands/services/commands.h"
 #include "core/programs/hivemind/framework/cli.h"
 #include "core/programs/hivemind/framework/reply_printer.h"
 #include "core/service/availability.h"
