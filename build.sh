@@ -746,14 +746,14 @@ do_tarball() {
     build_for /usr/local
     rm -f build/hivemind-*.tar.gz
     compile build static
-    version=$(build/modules/static_binary/hivemind-static --version | awk '{print $NF}')
+    version=$(build/modules/program/static/hivemind-static --version | awk '{print $NF}')
     name=hivemind-$version-linux-$(uname -m)
     stage=$(mktemp -d)
     DESTDIR=$stage meson install -C build --no-rebuild --quiet
     mv "$stage/usr/local" "$stage/$name"
     # These files work with one version of libc or nginx only.
     rm -rf "${stage:?}/$name"/{include,lib64,lib/*-linux-*,lib/hivemind/modules,lib/nginx,lib/pkgconfig,lib/libhivemind*}
-    install -s build/modules/static_binary/hivemind-static "$stage/$name/bin/hivemind"
+    install -s build/modules/program/static/hivemind-static "$stage/$name/bin/hivemind"
     strip "$stage/$name/bin/hivemind-lite"
     copy_static_licenses "$stage/$name/share/doc/hivemind/licenses"
     tar -C "$stage" --owner=0 --group=0 --numeric-owner -czf "build/$name.tar.gz" "$name"

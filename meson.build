@@ -64,13 +64,12 @@ root = include_directories('.', 'core/include')
 # Links that give the build results the same paths in every build directory. Each row is `link=target`, relative to the
 # build directory. The modules of modules/ are built in build/modules/ and need no row.
 layout = [
-  'bin/hivemind=core/programs/hivemind/hivemind',
+  'bin/hivemind=modules/program/hivemind',
   'bin/hivemind-lite=core/programs/lite/hivemind-lite',
   'modules/dns.so=modules/dns/dns.so',
   'modules/dns.control.so=dns_processor/dns.control.so',
 ]
-# A program that is not installed looks for the modules, the manual and the nginx module two levels above its own folder.
-layout += ['core/modules=modules', 'core/docs=docs', 'core/nginx=nginx']
+# A program that is not installed finds modules/, docs/ and nginx/ two levels above its own folder, modules/program/.
 # `hivemind dev` loads the module in nginx/ into the installed nginx, which cannot load instrumented code.
 if get_option('b_sanitize') == 'none'
   layout += ['nginx/ngx_hivemind.so=ngx_hivemind/ngx_hivemind.so', 'nginx/ngx_stream_hivemind.so=ngx_hivemind/ngx_stream_hivemind.so']
@@ -95,14 +94,14 @@ subdir('dns_processor')
 subdir('ngx_hivemind')
 subdir('modules')
 subdir('modules/dns')
-if get_option('b_sanitize') == 'none' and not get_option('fuzz')
-  subdir('modules/static_binary')
-endif
+subdir('modules/program')
 subdir('systemd')
 subdir('docs')
 if get_option('tests') or get_option('fuzz')
   subdir('tests') # the test libraries, and the lists to which tests are added
+  subdir('modules/lib/output/tests')
   subdir('modules/sites/tests')
+  subdir('modules/commands/events/tests')
   foreach name, folder : module_folders
     if import('fs').exists('modules' / folder / 'tests/meson.build')
       subdir('modules' / folder / 'tests')

@@ -8,6 +8,7 @@ subdir('base')
 subdir('conf')
 subdir('wire')
 subdir('service')
+subdir('sites')
 subdir('crypto')
 subdir('effects')
 subdir('gossip')
@@ -19,11 +20,12 @@ subdir('node')
 subdir('io')
 
 # A module resolves the node's functions in the program that loads it, so it takes only the core's headers.
-module_deps = [base, wire, service, crypto, conf]
+module_deps = [base, wire, service, site_rules, crypto, conf]
 module_headers = []
 foreach dep : module_deps
   module_headers += dep.partial_dependency(compile_args: true, includes: true)
 endforeach
 jansson = dependency('jansson', version: '>=2.13')
 subdir('role_support')
+subdir('plugin_host')
 subdir('programs')

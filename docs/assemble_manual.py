@@ -157,7 +157,7 @@ def copy_pages(output, modules):
 
 
 def write_topic_index(output, modules):
-    """Writes the rows of topics.txt and a row for each module, separated by tabs, for core/programs/hivemind/framework/help_topics.c."""
+    """Writes the rows of topics.txt and a row for each module, separated by tabs, for core/plugin_host/command_line/help_topics.c."""
     lines = (DOCS / "topics.txt").read_text(encoding="utf-8").splitlines()
     rows = [line.split(" | ") for line in lines if line and not line.startswith("#")]
     absent = [row for row in rows if row[1].startswith("modules/") and pathlib.Path(row[1]).stem not in modules]

@@ -51,8 +51,16 @@ foreach name, requirements : available_modules
 endforeach
 
 # The libraries of the modules. Each shared object links its own copy of the objects that it needs.
-subdir('commands/lib')
+subdir('lib')
 subdir('sites')
+
+# The program links these commands instead of loading them, so they start quickly, and no plugin can replace them.
+# Each folder defines the library NAME_commands_lib.
+linked_commands = []
+foreach name : ['services', 'events', 'logs', 'authorization', 'node']
+  subdir('commands' / name)
+  linked_commands += get_variable(name + '_commands_lib')
+endforeach
 
 # modules/KIND/NAME/meson.build sets the dictionary `module`:
 #

@@ -120,7 +120,8 @@ nginx_module_link = ['-Wl,--exclude-libs,ALL']
 
 # The input of nginx's own build (see the file `config`). It is built even if meson finds no nginx headers.
 nginx_archives = [nginx_node_lib, nginx_https_lib, ngx_table_lib, role_support_lib, nginx_config_lib,
-  io_lib, node_lib, state_lib, log_lib, push_lib, gossip_lib, effects_lib, crypto_lib, service_lib, wire_lib, conf_lib, base_lib]
+  io_lib, node_lib, state_lib, log_lib, push_lib, gossip_lib, effects_lib, crypto_lib, site_rules_lib, service_lib, wire_lib,
+  conf_lib, base_lib]
 nginx_addon = [nginx_archives, nginx_build]
 nginx_archive_paths = []
 foreach archive : nginx_archives

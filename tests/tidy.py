@@ -118,9 +118,9 @@ LAYERS = {
                                                     "core/private_api/boot_calls.h"],
     "modules/extensions/containers": FOUNDATION + [ABI, "core/io", CLI, "modules/roles/host"],
     **{"modules/commands/" + name: ADMIN for name in ("lib", "doctor", "dns_admin", "nginx")},
-    "modules/commands/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "core/service/site_messages.h",
+    "modules/commands/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "core/sites/site_messages.h",
                                               "ngx_hivemind/protocol/local_config.h", "ngx_hivemind/protocol/requests.h",
-                                              "core/private_api/restore_calls.h", "core/service/restore_scopes.h",
+                                              "core/private_api/restore_calls.h", "core/sites/restore_scopes.h",
                                               "modules/commands/nginx/certificate_problems.h"],
     "modules/commands/setup": ADMIN + RESTORE,
     "modules/static_binary": [ABI, CLI, "modules"],
@@ -194,7 +194,7 @@ PROTOCOL_NAME = re.compile(r"^(?:## (?:\d+ )?`|\| )(\w+)", re.M)
 # The security texts, which are not rewritten yet. Delete each entry when its text is rewritten.
 DIALECT_EXEMPT = [
     "docs/security",
-    "core/programs/hivemind/commands/authorization/join_token.c", "core/programs/hivemind/commands/authorization/authorization_commands.c", "core/node/control/key_commands.c",
+    "modules/commands/authorization/join_token.c", "modules/commands/authorization/authorization_commands.c", "core/node/control/key_commands.c",
     "core/state/authorization/authorization_rules.c", "core/state/authorization/revoke_rules.c",
 ]
 

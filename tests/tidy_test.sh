@@ -68,7 +68,7 @@ END
     touch "$tree/ngx_hivemind/routing/load_balancer.h" "$tree"/modules/roles/http/{settings.h,routes/route_table.h}
     mkdir -p "$tree"/core/programs/hivemind "$tree"/modules/roles/control
     touch "$tree/core/programs/hivemind/program.h" "$tree/modules/roles/control/commands.h"
-    printf 'output = declare_dependency()\n' >"$tree/core/programs/hivemind/meson.build"
+    printf 'output = declare_dependency()\n' >"$tree/modules/program/meson.build"
     printf "custom_target('output', output: 'build.h')\n" >"$tree/ngx_hivemind/meson.build"
     printf '#include "modules/dns/enabled_plugins.def"\n' >"$tree/dns_processor/rows.def"
     printf '# The adapter\n' >"$tree/ngx_hivemind/README.md"

@@ -45,6 +45,7 @@ io_sources = files(
 )
 io_lib = static_library('hm_io', io_sources, dependencies: [node, conf, uv])
 io = declare_dependency(link_with: io_lib, dependencies: [node, conf, uv])
+subdir('machine')
 
 io_lite_lib = static_library('hm_io_lite',
   'disk/key_file.c',

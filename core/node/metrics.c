@@ -14,7 +14,7 @@
 #include "core/node/queries/listing_queue.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/incoming_requests.h"
-#include "core/service/service_pause.h"
+#include "core/sites/service_pause.h"
 #include "core/wire/metrics_text.h"
 
 #include <stdio.h>

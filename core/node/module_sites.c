@@ -2,7 +2,7 @@
 
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/private_api/restore_calls.h"
-#include "core/service/site_messages.h"
+#include "core/sites/site_messages.h"
 #include "core/state/sites/kept_rules.h"
 
 #include <hivemind/control.h>

@@ -2,7 +2,7 @@
  * control node that has the cluster's state. */
 #pragma once
 
-#include "core/service/site_structs.h"
+#include "core/sites/site_structs.h"
 #include "core/state/state.h"
 
 const struct hm_state *hm_module_state_machine(const struct hm_module_ctx *ctx);

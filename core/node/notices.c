@@ -3,7 +3,7 @@
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/private_api/notice_calls.h"
-#include "core/service/site_declaration.h"
+#include "core/sites/site_declaration.h"
 #include "core/wire/role_request.h"
 
 #include <string.h>

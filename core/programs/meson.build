@@ -1,4 +1,3 @@
-# The programs and the library that embed the core. The other folders of the core and the adapters use none of them.
-subdir('hivemind')
+# The lite client and the library, which embed parts of the core. The other folders of the core and the adapters use none of them.
 subdir('lite')
 subdir('libhivemind')

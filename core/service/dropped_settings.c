@@ -1,12 +1,12 @@
 #include "core/service/dropped_settings.h"
 
 #include "core/base/words.h"
-#include "core/service/check_tag.h"
-#include "core/service/lost_check.h"
-#include "core/service/relay_tag.h"
 #include "core/service/site_selection.h"
 #include "core/service/site_settings.h"
-#include "core/service/tags.h"
+#include "core/service/tags/check_tag.h"
+#include "core/service/tags/lost_check.h"
+#include "core/service/tags/relay_tag.h"
+#include "core/service/tags/tags.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Finds the settings that an instance loses when a new announcement replaces the previous one. */
 #pragma once
 
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 
 /* A host has no declarations. `announce` therefore appends this tag to its request if all previous
  * and new virtual hosts of the instance are declared. The host removes the tag. */

@@ -2,7 +2,7 @@
  * and tags choose only among these instances. No I/O. */
 #pragma once
 
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 
 /* The tag of `hivemind announce --internal`. */
 #define HM_INTERNAL_TAG HM_ALLOW_TAG "private"

@@ -9,7 +9,7 @@
  * contributes no setting. */
 #pragma once
 
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 
 #define HM_STICKY_TAG        "sticky"
 #define HM_BACKEND_HTTPS_TAG "backend-https"

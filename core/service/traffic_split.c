@@ -1,7 +1,7 @@
 #include "core/service/traffic_split.h"
 
 #include "core/base/words.h"
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 
 #include <stdio.h>
 #include <string.h>

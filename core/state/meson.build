@@ -50,5 +50,5 @@ state_sources = files(
   'view/view.c',
 )
 state_lib = static_library('hm_state', state_sources,
-  dependencies: [log, gossip, push])
-state = declare_dependency(link_with: state_lib, dependencies: [log, gossip, push, conf])
+  dependencies: [log, gossip, push, site_rules])
+state = declare_dependency(link_with: state_lib, dependencies: [log, gossip, push, site_rules, conf])

@@ -1,5 +1,5 @@
 /* The requests to the role `control` about declared sites. The values of
- * the enums appear in messages, so they never change. core/service/site_messages.h encodes a
+ * the enums appear in messages, so they never change. core/sites/site_messages.h encodes a
  * sites_command and a sites_page. */
 #pragma once
 

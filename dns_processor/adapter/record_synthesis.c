@@ -1,7 +1,7 @@
 #include "dns_processor/adapter/record_synthesis.h"
 
 #include "core/private_api/site_calls.h"
-#include "core/service/site_declaration.h"
+#include "core/sites/site_declaration.h"
 #include "dns_processor/adapter/consul_names.h"
 #include "dns_processor/adapter/role_records.h"
 #include "dns_processor/role/subsystems.h"

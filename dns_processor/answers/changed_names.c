@@ -1,6 +1,6 @@
 /* Finds the names that a change of a service, a host or a virtual host affects, and rebuilds each
  * of them with rrset_builder.c. */
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 #include "dns_processor/answers/rebuild_queue.h"
 #include "dns_processor/answers/rrset_builder.h"
 

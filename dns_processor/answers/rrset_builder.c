@@ -2,7 +2,7 @@
 #include "dns_processor/answers/service_records.h"
 #include "dns_processor/dnssec/key.h"
 
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 
 #include <string.h>
 

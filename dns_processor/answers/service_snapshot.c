@@ -1,6 +1,6 @@
 #include "dns_processor/answers/service_snapshot.h"
 
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 #include "dns_processor/answers/rrset_builder.h"
 
 #include <stdio.h>

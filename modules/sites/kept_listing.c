@@ -1,7 +1,7 @@
 #include "modules/sites/kept_listing.h"
 
-#include "core/programs/hivemind/output/json.h"
-#include "core/service/site_messages.h"
+#include "core/plugin_host/output/json.h"
+#include "core/sites/site_messages.h"
 #include "core/state/sites/kept_rules.h"
 
 /* The reports of several nodes can together exceed the size of a reply. */

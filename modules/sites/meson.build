@@ -1,6 +1,6 @@
 # Declared sites, traffic splits, pauses and traffic figures. Their requests are addressed to the role control, so control.so
 # links this library.
-subdir('files')
+subdir('site_file')
 site_requests_lib = static_library('hm_site_requests',
   'confirmed_changes.c',
   'declared/allowlist_operations.c',

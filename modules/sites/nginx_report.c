@@ -1,6 +1,6 @@
 #include "modules/sites/nginx_report.h"
 
-#include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
+#include "core/plugin_host/command_line/module_commands.h"
 
 void hm_output_report(struct hm_cli *cli, const json_t *json)
 {

@@ -1,6 +1,6 @@
 /* `hivemind password`: generates a password for the key `login.users` of a site file. */
 #include "core/conf/quoting.h"
-#include "core/service/password.h"
+#include "core/sites/password.h"
 #include "modules/sites/commands.h"
 
 #include <sodium.h>

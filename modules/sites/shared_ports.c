@@ -1,8 +1,8 @@
 #include "modules/sites/shared_ports.h"
 
 #include "core/node/catalog/module_hosts.h"
-#include "core/service/files_tag.h"
-#include "core/service/relay_tag.h"
+#include "core/service/tags/files_tag.h"
+#include "core/service/tags/relay_tag.h"
 #include "core/state/sites/declared_guards.h"
 #include "core/state/sites/declared_sites.h"
 

@@ -2,7 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "core/io/os/text_file.h"
-#include "core/service/certificate_zones.h"
+#include "core/sites/certificate_zones.h"
 #include "core/wire/legacy_phrases.h"
 #include "ngx_hivemind/https/issuer_record.h"
 #include "ngx_hivemind/https/private_ca.h"

@@ -4,7 +4,7 @@
 #include "core/node/catalog/catalog.h"
 #include "core/node/catalog/instances.h"
 #include "core/service/connection_counts.h"
-#include "core/service/relay_tag.h"
+#include "core/service/tags/relay_tag.h"
 
 #include <hivemind/system.h>
 

@@ -1,7 +1,7 @@
 /* The response headers that let a shared cache store a page (RFC 9111 and RFC 9213). No I/O. */
 #pragma once
 
-#include "core/service/site_access.h"
+#include "core/sites/site_access.h"
 
 /* What the headers of a response tell a shared cache. A zeroed struct stands for no header. */
 struct hm_cache_terms {

@@ -1,8 +1,8 @@
-/* A worker's copy of the guards (core/service/service_guards.h) of one service. The guards are not
+/* A worker's copy of the guards (core/sites/service_guards.h) of one service. The guards are not
  * part of struct hm_site, so that a request for a declared site neither copies nor parses them. */
 #pragma once
 
-#include "core/service/service_guards.h"
+#include "core/sites/service_guards.h"
 #include "ngx_hivemind/routing/table/table.h"
 
 /* Zero-initialize before the first lookup. */

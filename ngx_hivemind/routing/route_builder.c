@@ -2,8 +2,8 @@
 
 #include "core/conf/networks.h"
 #include "core/node/catalog/module_hosts.h"
-#include "core/service/managed_check.h"
 #include "core/service/refusing_port.h"
+#include "core/service/tags/managed_check.h"
 #include "core/state/sites/declared_sites.h"
 #include "core/state/sites/kept_rules.h"
 #include "ngx_hivemind/routing/admitted_peers.h"

@@ -1,16 +1,16 @@
 /* The rules of a name or a service in the routing table. The node writes them as lines of text,
  * each preceded by a newline, and a worker parses them once for each lookup.
  *
- * A name has the rules of core/service/site_access.h. A service has the allowlists of all its
+ * A name has the rules of core/sites/site_access.h. A service has the allowlists of all its
  * names, because an upstream with service= cannot tell which name a request is for, the
  * settings of its instances (core/service/site_settings.h), and its pause. The lines are part of
  * the saved table's format. */
 #pragma once
 
-#include "core/service/service_pause.h"
-#include "core/service/site_access.h"
 #include "core/service/site_settings.h"
 #include "core/service/traffic_split.h"
+#include "core/sites/service_pause.h"
+#include "core/sites/site_access.h"
 #include "ngx_hivemind/routing/parsed_allowlists.h"
 #include "ngx_hivemind/routing/table/table.h"
 

@@ -4,12 +4,12 @@
  * (u8) and raw bytes. The node closes the connection after the last response. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/programs/hivemind/commands/authorization/commands.h"
-#include "core/programs/hivemind/commands/commands.h"
-#include "core/programs/hivemind/commands/events/commands.h"
-#include "core/programs/hivemind/commands/logs/commands.h"
-#include "core/programs/hivemind/commands/services/commands.h"
-#include "core/programs/hivemind/framework/cli.h"
+#include "core/plugin_host/command_line/cli.h"
+#include "modules/commands/authorization/commands.h"
+#include "modules/commands/events/commands.h"
+#include "modules/commands/logs/commands.h"
+#include "modules/commands/node/commands.h"
+#include "modules/commands/services/commands.h"
 #include "modules/roles/control/commands.h"
 
 #include <hivemind/command.h>

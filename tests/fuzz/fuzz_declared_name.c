@@ -1,7 +1,7 @@
 /* Fuzzes the record of a declared name. A worker must read back exactly the declared rules. */
 #include "ngx_hivemind/routing/site_rules.h"
 
-#include "core/service/site_messages.h"
+#include "core/sites/site_messages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

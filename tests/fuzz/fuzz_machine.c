@@ -1,12 +1,12 @@
 /* Fuzzes the parsers for system information: files, kernel tables and the output of programs. */
 #include "core/base/assert.h"
 #include "core/base/words.h"
-#include "core/programs/hivemind/local_system/http_probe.h"
-#include "core/programs/hivemind/local_system/port_owner.h"
-#include "core/programs/hivemind/local_system/systemd.h"
-#include "modules/commands/lib/installed_software/dns_probe.h"
-#include "modules/commands/lib/installed_software/known_resolvers.h"
-#include "modules/commands/lib/installed_software/nginx_install.h"
+#include "core/io/machine/http_probe.h"
+#include "core/io/machine/port_owner.h"
+#include "core/io/machine/systemd.h"
+#include "modules/lib/installed_software/dns_probe.h"
+#include "modules/lib/installed_software/known_resolvers.h"
+#include "modules/lib/installed_software/nginx_install.h"
 
 #include <stdlib.h>
 #include <string.h>

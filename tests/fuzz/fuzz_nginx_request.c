@@ -1,7 +1,7 @@
 /* Fuzzes the parsers through which nginx passes a client's request: paths, forwarding headers and
  * cookies. These parsers must not retain memory. The first line of the input is a route's prefix or
  * a cookie's name, and the remainder is the client's text. */
-#include "core/service/request_path.h"
+#include "core/sites/request_path.h"
 #include "ngx_hivemind/routing/cookie_header.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 #include "ngx_hivemind/routing/prefix_removal.h"

@@ -1,6 +1,6 @@
 /* Fuzzes the site file. An export of a valid file must declare the same sites, and nginx must find
  * the same logins as the site commands. */
-#include "modules/sites/files/site_file.h"
+#include "modules/sites/site_file/site_file.h"
 #include "ngx_hivemind/routing/site_rules.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

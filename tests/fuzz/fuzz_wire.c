@@ -2,7 +2,7 @@
  * and JSON output must contain no unescaped special characters. */
 #include "core/base/assert.h"
 #include "core/base/utf8.h"
-#include "core/programs/hivemind/output/show.h"
+#include "modules/lib/output/show.h"
 
 #include <string.h>
 

@@ -6,10 +6,10 @@ fuzz_more = {
   'data_directory': files('../unit/journal_disk.c'),
   'lite': files('../../core/programs/lite/lease.c'),
   'traffic': files('../../modules/sites/traffic/traffic_sums.c'),
-  'commands': [cli_files, module_sources['control'], module_sources.get('names', [])], # the whole program, with main() renamed
+  'commands': [module_sources['control'], module_sources.get('names', [])],
 }
-fuzz_libraries = {'commands': [cluster_problems, connection_probe, site_requests], 'dns_conf': [dns_node], 'dns_role': [dns_node],
-  'site_file': [site_operations]}
+fuzz_libraries = {'commands': [declare_dependency(link_with: linked_commands), program_deps, connection_probe, site_requests],
+  'dns_conf': [dns_node], 'dns_role': [dns_node], 'site_file': [site_operations]}
 # These fuzzers test the DNS server together with several plugins.
 fuzz_dns_plugins = {
   'dns': ['acl', 'chaos', 'cookies', 'log', 'nsid', 'rrl', 'transfer'],
@@ -33,6 +33,6 @@ else
 endif
 foreach row : fuzzers
   program = executable('fuzz_' + row[0], row[1], dependencies: row[2] + fuzz_deps + fuzz_driver,
-    c_args: row[0] == 'commands' ? '-Dmain=run_hivemind' : [], override_options: get_option('fuzz') ? [] : ['optimization=0'])
+    override_options: get_option('fuzz') ? [] : ['optimization=0'])
   test('corpus_' + row[0], files('replay.sh'), args: [row[0], program], suite: 'corpus', timeout: 120)
 endforeach

@@ -38,7 +38,7 @@ EXTRA_PRIVILEGES = PRIVILEGE_PROBES.keys() - {"root"}
 LEMONLDAP = ROOT / "build/lemonldap"  # the packages that `./build.sh test --full` unpacks
 # Files that only some builds contain.
 BUILD_RESULTS = {"nginx_module": NGINX_MODULE, "nginx_with_sanitizers": SANITIZED_NGINX,
-                 "static_program": BUILD / "modules/static_binary/hivemind-static", "lemonldap": LEMONLDAP / ".unpacked",
+                 "static_program": BUILD / "modules/program/static/hivemind-static", "lemonldap": LEMONLDAP / ".unpacked",
                  "eslint": ROOT / "build/eslint/.installed"}
 
 

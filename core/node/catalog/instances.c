@@ -2,7 +2,7 @@
 
 #include "core/node/catalog/catalog.h"
 #include "core/service/availability_text.h"
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 
 bool hm_catalog_reaches(const struct hm_addr *own, const struct hm_addr *addr)
 {

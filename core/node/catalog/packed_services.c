@@ -1,7 +1,7 @@
 #include "core/node/catalog/packed_services.h"
 
-#include "core/service/expiry_tag.h"
-#include "core/service/ttl_tag.h"
+#include "core/service/tags/expiry_tag.h"
+#include "core/service/tags/ttl_tag.h"
 
 #include <string.h>
 

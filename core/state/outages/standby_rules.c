@@ -1,8 +1,8 @@
 #include "core/state/outages/standby_rules.h"
 
 #include "core/service/lost_instance.h"
-#include "core/service/shutdown_tag.h"
 #include "core/service/site_selection.h"
+#include "core/service/tags/shutdown_tag.h"
 #include "core/state/change_batch.h"
 #include "core/state/membership/departures.h"
 #include "core/state/outages/outage_records.h"

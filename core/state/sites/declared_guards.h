@@ -1,8 +1,8 @@
-/* The guards (core/service/service_guards.h) that the records of declared sites give a service. */
+/* The guards (core/sites/service_guards.h) that the records of declared sites give a service. */
 #pragma once
 
 #include "core/base/hash_index.h"
-#include "core/service/service_guards.h"
+#include "core/sites/service_guards.h"
 #include "core/state/view/records.h"
 
 /* Writes the guards to an empty buffer. Reads every declaration that names the service. */

@@ -1,6 +1,6 @@
 #include "core/state/sites/declared_sites.h"
 
-#include "core/service/site_messages.h"
+#include "core/sites/site_messages.h"
 #include "core/state/sites/allowed_vhosts.h"
 
 #include <stdio.h>

@@ -8,7 +8,7 @@
  * value. Names must be in lower case, but services need not. No I/O. */
 #pragma once
 
-#include "core/service/site_access.h"
+#include "core/sites/site_access.h"
 #include "core/state/view/records.h"
 #include "core/wire/site_requests.h"
 

@@ -1,9 +1,9 @@
 #include "core/state/sites/kept_kinds.h"
 
 #include "core/base/words.h"
-#include "core/service/service_pause.h"
-#include "core/service/site_declaration.h"
 #include "core/service/traffic_split.h"
+#include "core/sites/service_pause.h"
+#include "core/sites/site_declaration.h"
 #include "core/wire/feature.h"
 
 #include <hivemind/sites.h>

@@ -1,6 +1,6 @@
 #include "core/state/sites/obsolete_rules.h"
 
-#include "core/service/site_declaration.h"
+#include "core/sites/site_declaration.h"
 #include "core/state/change_batch.h"
 #include "core/state/sites/declared_sites.h"
 #include "core/state/state_internal.h"

@@ -10,7 +10,7 @@
  * No I/O. */
 #pragma once
 
-#include "core/service/restore_scopes.h"
+#include "core/sites/restore_scopes.h"
 #include "core/state/view/records.h"
 
 /* How long the records outlast the last differing name, for an nginx that is switched off. */

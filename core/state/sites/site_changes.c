@@ -1,6 +1,6 @@
 #include "core/state/sites/site_changes.h"
 
-#include "core/service/site_messages.h"
+#include "core/sites/site_messages.h"
 #include "core/state/outages/outage_rules.h"
 #include "core/state/sites/obsolete_rules.h"
 #include "core/state/state_internal.h"

@@ -16,7 +16,7 @@
  * A change of claims emits one event for each virtual host that changes its owner. */
 #include "core/base/memory.h"
 #include "core/service/host_config.h"
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 #include "core/state/sites/declared_sites.h"
 #include "core/state/sites/waiting_claims.h"
 #include "core/state/state_internal.h"

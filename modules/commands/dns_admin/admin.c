@@ -1,7 +1,7 @@
 /* Registers the doctor checks and setup steps for DNS. */
 #include "modules/commands/dns_admin/admin.h"
 
-#include "modules/commands/lib/hooks/extension.h"
+#include "modules/lib/hooks/extension.h"
 
 static const struct hm_doctor_check checks[] = {
     {"dns-port", hm_check_dns_port, .runs_before = "process"},

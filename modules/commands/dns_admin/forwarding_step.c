@@ -1,12 +1,12 @@
 /* Step that lets the resolvers of this machine forward the cluster's zones: to the node if it has
  * role dns, and otherwise to DNS servers on other machines. */
+#include "core/io/machine/systemd.h"
 #include "core/io/os/interface_addresses.h"
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/local_system/systemd.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "modules/commands/dns_admin/admin.h"
 #include "modules/commands/dns_admin/server_selection.h"
-#include "modules/commands/lib/installed_software/dns_probe.h"
-#include "modules/commands/lib/installer/service_readiness.h"
+#include "modules/lib/installed_software/dns_probe.h"
+#include "modules/lib/installer/service_readiness.h"
 
 #include <hivemind/system.h>
 

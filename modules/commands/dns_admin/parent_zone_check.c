@@ -3,8 +3,8 @@
 #include "modules/commands/dns_admin/admin.h"
 
 #include "core/wire/legacy_phrases.h"
-#include "modules/commands/lib/installed_software/dns_probe.h"
-#include "modules/commands/lib/installed_software/known_resolvers.h"
+#include "modules/lib/installed_software/dns_probe.h"
+#include "modules/lib/installed_software/known_resolvers.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* Checks that no other process uses the addresses of the node's DNS server. */
 #include "modules/commands/dns_admin/admin.h"
-#include "modules/commands/lib/installed_software/known_resolvers.h"
+#include "modules/lib/installed_software/known_resolvers.h"
 
 #include <string.h>
 #include <unistd.h>

@@ -7,8 +7,8 @@
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/member_states.h"
 #include "core/wire/message.h"
-#include "modules/commands/lib/installed_software/dns_probe.h"
-#include "modules/commands/lib/installed_software/known_resolvers.h"
+#include "modules/lib/installed_software/dns_probe.h"
+#include "modules/lib/installed_software/known_resolvers.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/json.h>

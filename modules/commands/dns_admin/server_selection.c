@@ -1,8 +1,8 @@
 #include "modules/commands/dns_admin/server_selection.h"
 
 #include "core/wire/message.h"
-#include "modules/commands/lib/installed_software/dns_probe.h"
-#include "modules/commands/lib/installer/service_readiness.h"
+#include "modules/lib/installed_software/dns_probe.h"
+#include "modules/lib/installer/service_readiness.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* Selects the DNS servers to which a machine without role dns forwards the cluster's zones. */
 #pragma once
 
-#include "modules/commands/lib/installer/plan.h"
+#include "modules/lib/installer/plan.h"
 
 struct hm_dns_servers {
     struct hm_addr addrs[HM_RESOLVER_SERVERS_MAX];

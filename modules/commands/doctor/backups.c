@@ -1,8 +1,8 @@
 /* Check for the daily backup of a control node (modules/commands/setup/backup.sh). */
+#include "core/io/machine/systemd.h"
 #include "core/io/os/text_file.h"
-#include "core/programs/hivemind/local_system/systemd.h"
 #include "modules/commands/doctor/checks.h"
-#include "modules/commands/lib/installer/request.h"
+#include "modules/lib/installer/request.h"
 
 #include <string.h>
 #include <sys/stat.h>

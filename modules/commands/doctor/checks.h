@@ -1,7 +1,7 @@
 /* The checks of the doctor module, and its tests of the connections to other nodes. */
 #pragma once
 
-#include "modules/commands/lib/diagnosis/doctor.h"
+#include "modules/lib/diagnosis/doctor.h"
 
 /* Tests connections to the nodes in `join` and to the examined node's known peers. */
 void hm_doctor_probe_neighbors(struct hm_doctor *doctor);

@@ -1,8 +1,8 @@
 /* Compares the clocks of this machine and other nodes. */
 #include "modules/commands/doctor/checks.h"
 
-#include "core/programs/hivemind/local_system/program.h"
-#include "modules/commands/lib/installed_software/package_manager.h"
+#include "core/io/machine/program.h"
+#include "modules/lib/installed_software/package_manager.h"
 
 #include <unistd.h>
 

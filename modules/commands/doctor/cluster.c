@@ -5,8 +5,8 @@
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/limits.h"
 #include "modules/commands/doctor/checks.h"
-#include "modules/commands/lib/installed_software/package_manager.h"
-#include "modules/commands/lib/installer/request.h"
+#include "modules/lib/installed_software/package_manager.h"
+#include "modules/lib/installer/request.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,9 +1,9 @@
 /* `hivemind doctor`: runs the table of checks, and prints their findings. */
 #include "core/base/memory.h"
-#include "core/programs/hivemind/framework/help_topics.h"
+#include "core/plugin_host/command_line/help_topics.h"
 #include "modules/commands/doctor/checks.h"
 #include "modules/commands/doctor/notices.h"
-#include "modules/commands/lib/hooks/extension.h"
+#include "modules/lib/hooks/extension.h"
 
 #include <stdio.h>
 #include <string.h>

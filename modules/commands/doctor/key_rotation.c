@@ -1,7 +1,7 @@
 /* Finds the differences between cluster keys that an incomplete key rotation causes. A test
  * connection does not show them, because the other node still accepts this node's key. */
-#include "core/programs/hivemind/probes/key_probe.h"
 #include "modules/commands/doctor/checks.h"
+#include "modules/lib/probes/key_probe.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* Prints the notices that the check `notices` has collected. */
 #pragma once
 
-#include "modules/commands/lib/diagnosis/doctor.h"
+#include "modules/lib/diagnosis/doctor.h"
 
 #include <jansson.h>
 

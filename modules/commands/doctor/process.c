@@ -1,14 +1,14 @@
 /* Checks of the node's process, and of the unit that runs it. */
-#include "core/programs/hivemind/commands/commands.h"
 #include "modules/commands/doctor/checks.h"
+#include "modules/commands/node/commands.h"
 
 #include "core/base/release.h"
+#include "core/io/machine/program.h"
+#include "core/io/machine/systemd.h"
 #include "core/io/os/directory_listing.h"
 #include "core/io/os/text_file.h"
-#include "core/programs/hivemind/local_system/program.h"
-#include "core/programs/hivemind/local_system/systemd.h"
-#include "modules/commands/lib/installed_software/nginx_install.h"
-#include "modules/commands/lib/installed_software/package_manager.h"
+#include "modules/lib/installed_software/nginx_install.h"
+#include "modules/lib/installed_software/package_manager.h"
 
 #include <stdio.h>
 #include <stdlib.h>

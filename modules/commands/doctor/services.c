@@ -3,15 +3,15 @@
 #include "modules/commands/doctor/checks.h"
 
 #include "core/io/os/interface_addresses.h"
-#include "core/programs/hivemind/problems/problem_query.h"
 #include "core/service/availability.h"
-#include "core/service/check_tag.h"
-#include "core/service/files_tag.h"
-#include "core/service/lost_check.h"
-#include "core/service/managed_check.h"
-#include "core/service/relay_tag.h"
+#include "core/service/tags/check_tag.h"
+#include "core/service/tags/files_tag.h"
+#include "core/service/tags/lost_check.h"
+#include "core/service/tags/managed_check.h"
+#include "core/service/tags/relay_tag.h"
 #include "core/wire/legacy_phrases.h"
-#include "modules/commands/lib/installer/request.h"
+#include "modules/lib/installer/request.h"
+#include "modules/lib/problems/problem_query.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/json.h>

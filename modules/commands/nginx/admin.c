@@ -1,7 +1,7 @@
 /* Registers the doctor checks and setup steps for nginx. */
 #include "modules/commands/nginx/admin.h"
 
-#include "modules/commands/lib/hooks/extension.h"
+#include "modules/lib/hooks/extension.h"
 
 static const struct hm_doctor_check checks[] = {
     {"nginx-module", hm_check_nginx_module, .runs_before = "resolver"},

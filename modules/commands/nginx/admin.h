@@ -1,8 +1,8 @@
 /* The doctor checks and setup steps for nginx. */
 #pragma once
 
-#include "modules/commands/lib/diagnosis/doctor.h"
-#include "modules/commands/lib/installer/step_actions.h"
+#include "modules/lib/diagnosis/doctor.h"
+#include "modules/lib/installer/step_actions.h"
 
 /* docs/reference/doctor.md describes each check. */
 hm_doctor_run hm_check_nginx_module;

@@ -1,9 +1,9 @@
 /* `hivemind https`: manages the certificates of virtual hosts. The nginx nodes validate, store
  * and list them (ngx_hivemind/https/certificate_records.c). */
 #include "core/base/utf8.h"
+#include "core/io/machine/program.h"
 #include "core/io/os/text_file.h"
-#include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
-#include "core/programs/hivemind/local_system/program.h"
+#include "core/plugin_host/command_line/module_commands.h"
 #include "modules/commands/nginx/https_requests.h"
 #include "modules/commands/nginx/private_ca_commands.h"
 #include "modules/commands/nginx/secrets_backup.h"

@@ -1,11 +1,11 @@
 /* The control side of the nginx role. The records are described in
  * ngx_hivemind/https/certificate_records.h, ngx_hivemind/protocol/local_config.h,
- * core/service/traffic_split.h, core/service/restore_scopes.h and hivemind/sites.h. */
+ * core/service/traffic_split.h, core/sites/restore_scopes.h and hivemind/sites.h. */
 #include "core/private_api/restore_calls.h"
 
-#include "core/service/restore_scopes.h"
-#include "core/service/site_messages.h"
 #include "core/service/traffic_split.h"
+#include "core/sites/restore_scopes.h"
+#include "core/sites/site_messages.h"
 #include "modules/commands/nginx/certificate_problems.h"
 #include "ngx_hivemind/protocol/local_config.h"
 #include "ngx_hivemind/protocol/requests.h"

@@ -1,13 +1,13 @@
 /* Checks that clients on the Internet cannot bypass nginx, and with it TLS and IP allowlists, by
  * connecting directly to a backend on this machine. */
-#include "core/service/site_declaration.h"
+#include "core/sites/site_declaration.h"
 #include "modules/commands/nginx/admin.h"
 #include "modules/commands/nginx/blocks/block_kinds.h"
 
 #include "core/conf/networks.h"
 #include "core/io/os/interface_addresses.h"
-#include "core/service/relay_tag.h"
 #include "core/service/site_selection.h"
+#include "core/service/tags/relay_tag.h"
 #include "modules/commands/nginx/site_reader.h"
 #include "ngx_hivemind/protocol/requests.h"
 

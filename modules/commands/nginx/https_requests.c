@@ -1,6 +1,6 @@
 #include "modules/commands/nginx/https_requests.h"
 
-#include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
+#include "core/plugin_host/command_line/module_commands.h"
 
 #include <stdlib.h>
 

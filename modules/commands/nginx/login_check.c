@@ -2,7 +2,7 @@
 #include "modules/commands/nginx/admin.h"
 
 #include "core/wire/setting_review.h"
-#include "modules/commands/lib/installed_software/nginx_install.h"
+#include "modules/lib/installed_software/nginx_install.h"
 #include "ngx_hivemind/config_reader/config_tree.h"
 #include "ngx_hivemind/protocol/local_config.h"
 

@@ -2,7 +2,7 @@
 
 #include "core/io/os/directory_listing.h"
 #include "core/io/os/text_file.h"
-#include "modules/commands/lib/installed_software/process_age.h"
+#include "modules/lib/installed_software/process_age.h"
 
 #include <stdlib.h>
 #include <string.h>

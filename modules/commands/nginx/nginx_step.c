@@ -1,17 +1,17 @@
 /* Step that configures and starts nginx; the texts of its files are in nginx_generator.c. If
  * the step fails, the previous files are restored, since nginx must keep serving its own sites. */
+#include "core/io/machine/http_probe.h"
+#include "core/io/machine/systemd.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/io/os/text_file.h"
 #include "core/node/control/restore.h"
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/local_system/http_probe.h"
-#include "core/programs/hivemind/local_system/systemd.h"
-#include "modules/commands/lib/installed_software/nginx_includes.h"
-#include "modules/commands/lib/installed_software/process_age.h"
-#include "modules/commands/lib/installer/nginx_generator.h"
-#include "modules/commands/lib/installer/node_keys.h"
-#include "modules/commands/lib/installer/service_readiness.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "modules/commands/nginx/admin.h"
+#include "modules/lib/installed_software/nginx_includes.h"
+#include "modules/lib/installed_software/process_age.h"
+#include "modules/lib/installer/nginx_generator.h"
+#include "modules/lib/installer/node_keys.h"
+#include "modules/lib/installer/service_readiness.h"
 
 #include <hivemind/sites.h>
 #include <hivemind/system.h>

@@ -1,7 +1,7 @@
 /* Finds a `set_real_ip_from` that trusts every client. */
 #include "modules/commands/nginx/admin.h"
 
-#include "modules/commands/lib/installed_software/nginx_install.h"
+#include "modules/lib/installed_software/nginx_install.h"
 #include "ngx_hivemind/config_reader/config_tree.h"
 
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Checks that this machine's nginx can write its request log. */
 #include "core/base/search.h"
-#include "modules/commands/lib/installed_software/nginx_install.h"
 #include "modules/commands/nginx/admin.h"
+#include "modules/lib/installed_software/nginx_install.h"
 #include "ngx_hivemind/protocol/request_log.h"
 
 #include <string.h>

@@ -1,8 +1,8 @@
 #include "modules/commands/nginx/secrets_backup.h"
 
 #include "core/io/disk/key_file.h"
-#include "core/programs/hivemind/framework/cli.h"
-#include "modules/commands/lib/installer/nginx_secrets.h"
+#include "core/plugin_host/command_line/cli.h"
+#include "modules/lib/installer/nginx_secrets.h"
 
 #include <string.h>
 

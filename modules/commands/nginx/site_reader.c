@@ -1,6 +1,6 @@
 #include "modules/commands/nginx/site_reader.h"
 
-#include "core/service/site_messages.h"
+#include "core/sites/site_messages.h"
 #include "core/wire/site_requests.h"
 
 static constexpr size_t PAGES_MAX = 64;

@@ -1,8 +1,8 @@
 /* Reads the declared sites from a control node, for the checks of `hivemind doctor`. */
 #pragma once
 
-#include "core/service/site_structs.h"
-#include "modules/commands/lib/diagnosis/doctor.h"
+#include "core/sites/site_structs.h"
+#include "modules/lib/diagnosis/doctor.h"
 
 /* Set `doctor`, and zero the other fields. */
 struct hm_site_reader {

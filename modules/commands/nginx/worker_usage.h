@@ -1,7 +1,7 @@
 /* Measures how close the workers of the local nginx are to their connection limits. */
 #pragma once
 
-#include "modules/commands/lib/installed_software/nginx_install.h"
+#include "modules/lib/installed_software/nginx_install.h"
 
 /* The usage of the busiest worker. Workers that are shutting down after a reload are ignored. */
 struct hm_worker_usage {

@@ -1,5 +1,5 @@
 /* `hivemind backup`: runs the daily backup (modules/commands/setup/backup.sh) now. */
-#include "core/programs/hivemind/framework/cli.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "modules/commands/setup/script_runner.h"
 
 #include <unistd.h>

@@ -1,15 +1,15 @@
 /* Removes a machine from its cluster, before it joins another cluster. */
+#include "core/io/machine/systemd.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/io/os/text_file.h"
 #include "core/node/control/restore.h"
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/framework/plugin_loading/admin_hooks.h"
-#include "core/programs/hivemind/local_system/systemd.h"
-#include "modules/commands/lib/installer/node_keys.h"
-#include "modules/commands/lib/installer/service_readiness.h"
+#include "core/plugin_host/command_line/admin_hooks.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "modules/commands/setup/leave.h"
 #include "modules/commands/setup/setup.h"
 #include "modules/commands/setup/steps.h"
+#include "modules/lib/installer/node_keys.h"
+#include "modules/lib/installer/service_readiness.h"
 
 #include <stdio.h>
 #include <unistd.h>

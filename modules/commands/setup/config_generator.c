@@ -1,8 +1,8 @@
 #include "modules/commands/setup/config_generator.h"
 
 #include "core/conf/quoting.h"
+#include "core/io/machine/generated_file.h"
 #include "core/io/os/text_file.h"
-#include "core/programs/hivemind/local_system/generated_file.h"
 #include "modules/dns/enabled_plugins.h"
 
 #include <hivemind/sites.h>

@@ -1,7 +1,7 @@
 /* Generates the daemon's configuration files for a machine's setup. */
 #pragma once
 
-#include "modules/commands/lib/installer/plan.h"
+#include "modules/lib/installer/plan.h"
 
 /* Each function appends the content of a file, without the first line, which hm_generated_file_seal
  * writes. */

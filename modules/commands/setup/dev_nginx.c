@@ -1,7 +1,7 @@
 #include "modules/commands/setup/dev_nginx.h"
 
-#include "core/programs/hivemind/framework/cli.h"
-#include "modules/commands/lib/installed_software/nginx_install.h"
+#include "core/plugin_host/command_line/cli.h"
+#include "modules/lib/installed_software/nginx_install.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 /* The nginx that `hivemind dev` starts, if nginx and hivemind's module for it are installed. */
 #pragma once
 
-#include "core/programs/hivemind/local_system/program.h"
+#include "core/io/machine/program.h"
 
 #include <limits.h>
 #include <sys/types.h>

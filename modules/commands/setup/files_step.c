@@ -1,12 +1,12 @@
 /* Steps that create this machine's user, cluster key, bootstrap marker and configuration. */
 #include "core/io/disk/key_file.h"
+#include "core/io/machine/program.h"
 #include "core/io/os/process.h"
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/local_system/program.h"
-#include "modules/commands/lib/installer/node_keys.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "modules/commands/setup/config_generator.h"
 #include "modules/commands/setup/script_runner.h"
 #include "modules/commands/setup/steps.h"
+#include "modules/lib/installer/node_keys.h"
 #include "modules/roles/control/backup_restore/control_restore.h"
 
 #include <errno.h>

@@ -1,12 +1,12 @@
 /* `hivemind forget`: commits the event that dismisses a machine or a service, and reports what the
  * event has changed. The control plane decides the effects (hm_decide_forget). */
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/framework/machine_history.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "core/service/availability.h"
 #include "core/state/authorization/authorization.h"
 #include "core/state/outages/outage_records.h"
 #include "core/state/outages/standby_records.h"
 #include "core/wire/limits.h"
+#include "modules/lib/client/machine_history.h"
 
 #include <hivemind/sites.h>
 

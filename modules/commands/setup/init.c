@@ -1,12 +1,12 @@
 /* `hivemind init` and `hivemind restore`: set up this machine as the first node of a new or a
  * restored cluster. */
 #include "core/io/disk/key_file.h"
-#include "core/programs/hivemind/commands/authorization/join_token.h"
-#include "core/programs/hivemind/problems/problem_query.h"
-#include "modules/commands/lib/installer/plan.h"
+#include "modules/commands/authorization/join_token.h"
 #include "modules/commands/setup/commands.h"
 #include "modules/commands/setup/script_runner.h"
 #include "modules/commands/setup/setup.h"
+#include "modules/lib/installer/plan.h"
+#include "modules/lib/problems/problem_query.h"
 #include "modules/roles/control/backup_restore/backup_reader.h"
 #include "modules/roles/control/backup_restore/control_restore.h"
 

@@ -1,14 +1,14 @@
 /* `hivemind join`: makes this machine a node of an existing cluster, with a join token. */
 #include "core/io/disk/key_file.h"
+#include "core/io/machine/generated_file.h"
 #include "core/io/os/interface_addresses.h"
-#include "core/programs/hivemind/commands/authorization/join_token.h"
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/local_system/generated_file.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "core/state/authorization/authorization.h"
-#include "modules/commands/lib/installer/nginx_generator.h"
-#include "modules/commands/lib/installer/plan.h"
+#include "modules/commands/authorization/join_token.h"
 #include "modules/commands/setup/enroll_client.h"
 #include "modules/commands/setup/setup.h"
+#include "modules/lib/installer/nginx_generator.h"
+#include "modules/lib/installer/plan.h"
 
 #include <hivemind/system.h>
 

@@ -2,8 +2,8 @@
 #include "modules/commands/setup/keygen.h"
 
 #include "core/io/disk/key_file.h"
-#include "core/programs/hivemind/commands/authorization/join_token.h"
-#include "core/programs/hivemind/framework/cli.h"
+#include "core/plugin_host/command_line/cli.h"
+#include "modules/commands/authorization/join_token.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,11 +1,11 @@
 /* `hivemind leave`: removes a node from the cluster, and stops it. */
 #include "modules/commands/setup/leave.h"
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/framework/plugin_loading/admin_hooks.h"
-#include "core/programs/hivemind/local_system/program.h"
-#include "core/programs/hivemind/local_system/systemd.h"
-#include "modules/commands/lib/installer/service_readiness.h"
+#include "core/io/machine/program.h"
+#include "core/io/machine/systemd.h"
+#include "core/plugin_host/command_line/admin_hooks.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "modules/commands/setup/script_runner.h"
+#include "modules/lib/installer/service_readiness.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -1,7 +1,7 @@
 /* Removes a node from its cluster, for `hivemind leave` and `hivemind join --move`. */
 #pragma once
 
-#include "core/programs/hivemind/framework/cli.h"
+#include "core/plugin_host/command_line/cli.h"
 
 /* Runs the `before_leave` hooks of the node's roles, then makes the node leave its cluster. Returns
  * EXIT_OK, or the exit code after printing the reason. `reply` receives the node's last response;

@@ -36,5 +36,5 @@ install_data('backup.sh', 'role.sh', 'resolver.sh', rename: ['backup', 'role', '
 # The program in the build directory finds the scripts `backup` and `role`, too.
 foreach script : ['backup', 'role']
   configure_file(input: script + '.sh', output: script, copy: true)
-  layout += 'core/programs/lib/hivemind/@0@=../../../modules/commands/setup/@0@'.format(script)
+  layout += 'modules/lib/hivemind/@0@=../../modules/commands/setup/@0@'.format(script)
 endforeach

@@ -1,5 +1,5 @@
 /* Runs the setup steps that modules declare (hivemind/admin.h). */
-#include "core/programs/hivemind/framework/plugin_loading/admin_hooks.h"
+#include "core/plugin_host/command_line/admin_hooks.h"
 #include "modules/commands/setup/steps.h"
 
 #define REQUEST_MS 5000

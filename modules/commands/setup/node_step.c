@@ -1,11 +1,11 @@
 /* Step that starts the node, and waits until it answers. */
 #include "core/base/words.h"
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/local_system/program.h"
-#include "core/programs/hivemind/local_system/systemd.h"
-#include "modules/commands/lib/installed_software/process_age.h"
-#include "modules/commands/lib/installer/service_readiness.h"
+#include "core/io/machine/program.h"
+#include "core/io/machine/systemd.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "modules/commands/setup/steps.h"
+#include "modules/lib/installed_software/process_age.h"
+#include "modules/lib/installer/service_readiness.h"
 
 #include <signal.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* `hivemind role`: a shell script (role.sh) does the work. */
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/framework/node_paths.h"
-#include "core/programs/hivemind/framework/settings_reader.h"
+#include "core/plugin_host/command_line/cli.h"
+#include "core/plugin_host/loading/node_paths.h"
+#include "core/plugin_host/loading/settings_reader.h"
 #include "modules/commands/setup/script_runner.h"
 #include "modules/commands/setup/setup.h"
 

@@ -1,7 +1,7 @@
 #include "modules/commands/setup/script_runner.h"
 
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/local_system/program.h"
+#include "core/io/machine/program.h"
+#include "core/plugin_host/command_line/cli.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -2,14 +2,14 @@
 #include "modules/commands/setup/setup.h"
 
 #include "core/conf/value.h"
+#include "core/io/machine/program.h"
 #include "core/io/os/text_file.h"
-#include "core/programs/hivemind/local_system/program.h"
-#include "modules/commands/lib/installed_software/nginx_includes.h"
-#include "modules/commands/lib/installer/nginx_generator.h"
-#include "modules/commands/lib/installer/node_keys.h"
-#include "modules/commands/lib/installer/service_readiness.h"
 #include "modules/commands/setup/config_generator.h"
 #include "modules/commands/setup/steps.h"
+#include "modules/lib/installed_software/nginx_includes.h"
+#include "modules/lib/installer/nginx_generator.h"
+#include "modules/lib/installer/node_keys.h"
+#include "modules/lib/installer/service_readiness.h"
 
 #include <hivemind/json.h>
 #include <hivemind/sites.h>

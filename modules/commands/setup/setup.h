@@ -2,8 +2,8 @@
  * files, starts the units, and waits until they respond. */
 #pragma once
 
-#include "core/programs/hivemind/framework/cli.h"
-#include "modules/commands/lib/installer/request.h"
+#include "core/plugin_host/command_line/cli.h"
+#include "modules/lib/installer/request.h"
 
 /* The argp keys and the help texts of options that `init` and `join` share. */
 enum {

@@ -2,7 +2,7 @@
  * parts print nothing. */
 #pragma once
 
-#include "modules/commands/lib/installer/step_actions.h"
+#include "modules/lib/installer/step_actions.h"
 
 /* Each step returns the exit code, after printing the reason of a failure. The first one checks
  * that no other node on this machine has the port, before any file is written. */

@@ -1,5 +1,5 @@
 /* Prints the result of a setup, and suggests the next steps. */
-#include "core/programs/hivemind/commands/services/propagation_output.h"
+#include "modules/commands/services/propagation_output.h"
 #include "modules/commands/setup/steps.h"
 
 #include <hivemind/sites.h>

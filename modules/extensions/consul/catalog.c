@@ -2,8 +2,8 @@
 #include "modules/extensions/consul/catalog.h"
 
 #include "core/base/release.h"
-#include "core/programs/hivemind/output/show.h"
 #include "core/wire/member_states.h"
+#include "modules/lib/output/show.h"
 #include "modules/roles/http/routes/checks.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
  * `http: {consul: yes}`. */
 #pragma once
 
-#include "core/service/check_tag.h"
+#include "core/service/tags/check_tag.h"
 #include "modules/roles/http/server/instance_ids.h"
 #include "modules/roles/http/server/router.h"
 

@@ -2,7 +2,7 @@
  * service tags; the output of a failing check is fetched from its host. */
 #include "modules/roles/http/routes/checks.h"
 #include "core/service/availability.h"
-#include "core/service/check_tag.h"
+#include "core/service/tags/check_tag.h"
 #include "modules/extensions/consul/changes.h"
 #include "modules/extensions/consul/consul.h"
 

@@ -1,9 +1,9 @@
 #include "modules/extensions/consul/registration.h"
 
 #include "core/conf/value.h"
-#include "core/programs/hivemind/output/show.h"
 #include "core/service/rule_tags.h"
 #include "core/service/site_selection.h"
+#include "modules/lib/output/show.h"
 
 #include <math.h>
 #include <stdio.h>

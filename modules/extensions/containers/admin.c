@@ -1,5 +1,5 @@
 /* The hooks of this module for `hivemind doctor` and `hivemind join --move`. */
-#include "core/programs/hivemind/local_system/systemd.h"
+#include "core/io/machine/systemd.h"
 #include "modules/extensions/containers/container_services.h"
 
 #include <hivemind/admin.h>

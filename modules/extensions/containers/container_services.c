@@ -3,10 +3,10 @@
 
 #include "core/base/pidfd.h"
 #include "core/base/utf8.h"
+#include "core/io/machine/program.h"
 #include "core/io/os/port_lookup.h"
-#include "core/programs/hivemind/local_system/program.h"
-#include "core/programs/hivemind/output/show.h"
-#include "core/service/check_tag.h"
+#include "core/service/tags/check_tag.h"
+#include "modules/lib/output/show.h"
 
 #include <hivemind/system.h>
 

@@ -1,7 +1,7 @@
 /* The state of containers in the label reader (engine_client.c). */
 #pragma once
 
-#include "core/programs/hivemind/framework/cli.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "modules/extensions/containers/messages.def"
 
 /* Maximum labels per container; the last entry reports that there are too many. */

@@ -1,5 +1,5 @@
 /* `hivemind control`: commands to operate and recover the control plane. */
-#include "core/programs/hivemind/commands/services/commands.h"
+#include "modules/commands/services/commands.h"
 #include "modules/roles/control/commands.h"
 #include "modules/sites/commands.h"
 

@@ -1,5 +1,5 @@
-/* The control side of the control role: the scope of the pauses (core/service/service_pause.h). */
-#include "core/service/service_pause.h"
+/* The control side of the control role: the scope of the pauses (core/sites/service_pause.h). */
+#include "core/sites/service_pause.h"
 
 #include <hivemind/control.h>
 

@@ -1,7 +1,7 @@
 /* Lists the join tokens that were created with a short lifetime. */
 #pragma once
 
-#include "core/programs/hivemind/problems/token_lifetimes.h"
+#include "modules/lib/problems/token_lifetimes.h"
 
 #include <hivemind/module.h>
 

@@ -1,7 +1,7 @@
 /* `hivemind upgrade hold` and `finalize` (core/state/membership/feature_hold.h). */
-#include "core/programs/hivemind/framework/machine_history.h"
 #include "core/state/membership/feature_gate.h"
 #include "core/state/membership/feature_hold.h"
+#include "modules/lib/client/machine_history.h"
 #include "modules/roles/control/commands.h"
 
 #include <hivemind/system.h>

@@ -1,10 +1,10 @@
 /* Handles the announce, withdraw and drain requests from local users and scripts. */
 #include "core/private_api/host_calls.h"
 #include "core/service/dropped_settings.h"
-#include "core/service/lost_check.h"
 #include "core/service/name_list.h"
 #include "core/service/rule_tags.h"
-#include "core/service/tags.h"
+#include "core/service/tags/lost_check.h"
+#include "core/service/tags/tags.h"
 #include "modules/roles/host/block_ports.h"
 #include "modules/roles/host/extension.h"
 #include "modules/roles/host/host.h"

@@ -7,7 +7,7 @@
 #include "core/private_api/host_calls.h"
 #include "core/service/rule_tags.h"
 #include "core/service/service_rules.h"
-#include "core/service/ttl_tag.h"
+#include "core/service/tags/ttl_tag.h"
 #include "modules/roles/host/host.h"
 
 #define ANNOUNCEMENTS_FILE "announcements"

@@ -1,6 +1,6 @@
 #include "modules/roles/host/block_ports.h"
 
-#include "core/service/files_tag.h"
+#include "core/service/tags/files_tag.h"
 
 /* Services on loopback trust local clients, so only root may direct the checks there. Without the
  * tag, the checks would test the relay, which stays open. On failure, puts a message in `why`.

@@ -1,8 +1,8 @@
 /* The `host` role, which registers this machine's services with the cluster. */
 #pragma once
 
-#include "core/service/managed_check.h"
-#include "core/service/relay_tag.h"
+#include "core/service/tags/managed_check.h"
+#include "core/service/tags/relay_tag.h"
 #include "modules/roles/host/port_tracker.h"
 #include "modules/roles/host/settings.h"
 
@@ -38,7 +38,7 @@ struct hm_host {
      * relies on `version` being 0 while this flag is set. */
     bool undecided;
     bool publishes_refusals; /* the feature level permits hm_service_refuses and HM_EXPIRY_TAG */
-    uint64_t expiry_count;   /* see core/service/expiry_tag.h */
+    uint64_t expiry_count;   /* see core/service/tags/expiry_tag.h */
     uint64_t version;        /* version of the host config that was published last; 0: none yet */
 };
 

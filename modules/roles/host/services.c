@@ -2,11 +2,11 @@
 
 #include "core/conf/value.h"
 #include "core/service/instance_key.h"
-#include "core/service/lost_check.h"
-#include "core/service/relay_tag.h"
 #include "core/service/rule_tags.h"
 #include "core/service/service_rules.h"
 #include "core/service/site_selection.h"
+#include "core/service/tags/lost_check.h"
+#include "core/service/tags/relay_tag.h"
 #include "core/wire/legacy_phrases.h"
 
 #include <ctype.h>

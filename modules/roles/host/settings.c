@@ -1,7 +1,7 @@
 #include "modules/roles/host/settings.h"
 
-#include "core/service/lost_check.h"
 #include "core/service/site_settings.h"
+#include "core/service/tags/lost_check.h"
 
 #include <stdio.h>
 

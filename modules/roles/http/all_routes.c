@@ -1,7 +1,7 @@
 #include "modules/roles/http/all_routes.h"
 
 #include "core/base/release.h"
-#include "core/programs/hivemind/framework/plugin_loading/module_loader.h"
+#include "core/plugin_host/loading/module_loader.h"
 #include "modules/roles/http/server/module_route.h"
 
 struct list {

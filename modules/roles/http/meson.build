@@ -83,7 +83,7 @@ module = {
     'server/service_changes.c',
     'settings.c',
   ) + [page],
-  'dependencies': [cluster_problems, dns_protocol, microhttpd, jansson, site_operations, sodium, threads],
+  'dependencies': [cluster_problems, dns_protocol, instance_changes, microhttpd, jansson, site_operations, sodium, threads],
   'exports': ['commands', 'control_hooks'],
   'static_link_args': ['-lmicrohttpd'],
 }

@@ -2,9 +2,9 @@
 
 #include "core/base/release.h"
 #include "core/conf/printer.h"
-#include "core/programs/hivemind/output/column_printer.h"
-#include "core/programs/hivemind/output/connection_wait.h"
-#include "core/programs/hivemind/output/show.h"
+#include "modules/lib/instance_changes/connection_wait.h"
+#include "modules/lib/output/column_printer.h"
+#include "modules/lib/output/show.h"
 #include "modules/roles/http/routes/route_table.h"
 #include "modules/roles/http/server/api.h"
 

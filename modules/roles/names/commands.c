@@ -1,6 +1,6 @@
 /* `hivemind names`: registers, checks and releases unique names for applications. */
-#include "core/programs/hivemind/commands/services/commands.h"
-#include "core/programs/hivemind/commands/logs/log.h"
+#include "modules/commands/services/commands.h"
+#include "modules/commands/logs/log.h"
 #include "modules/roles/names/columns.h"
 
 #include <hivemind/command.h>

@@ -1,5 +1,5 @@
 /* The HTTP routes for unique names, equivalent to `hivemind names`. */
-#include "core/programs/hivemind/output/json.h"
+#include "core/plugin_host/output/json.h"
 #include "modules/roles/names/columns.h"
 
 #include <hivemind/http.h>

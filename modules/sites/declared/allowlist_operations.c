@@ -2,7 +2,7 @@
 
 #include "core/base/hash.h"
 #include "core/conf/networks.h"
-#include "core/service/site_declaration.h"
+#include "core/sites/site_declaration.h"
 
 static constexpr size_t HASHED_BYTES_PER_WORK = 256;
 static constexpr size_t PARSED_BYTES_PER_WORK = 8;

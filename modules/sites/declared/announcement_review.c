@@ -9,8 +9,8 @@
 #include "core/state/sites/declared_sites.h"
 #include "core/wire/feature.h"
 #include "core/wire/setting_review.h"
-#include "modules/sites/files/site_file.h"
-#include "modules/sites/files/site_inventory.h"
+#include "modules/sites/site_file/site_file.h"
+#include "modules/sites/site_file/site_inventory.h"
 
 #include <hivemind/records.h>
 #include <hivemind/sites.h>

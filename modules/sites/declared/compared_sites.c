@@ -2,8 +2,8 @@
 
 #include "core/service/availability.h"
 #include "core/service/refusing_port.h"
-#include "core/service/tags.h"
-#include "modules/sites/files/site_file.h"
+#include "core/service/tags/tags.h"
+#include "modules/sites/site_file/site_file.h"
 
 #include <string.h>
 

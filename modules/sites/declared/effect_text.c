@@ -1,9 +1,9 @@
 #include "modules/sites/declared/effect_text.h"
 
-#include "core/programs/hivemind/output/json.h"
-#include "core/service/site_advice.h"
-#include "modules/sites/files/option_keys.h"
-#include "modules/sites/files/site_file.h"
+#include "core/plugin_host/output/json.h"
+#include "core/sites/site_advice.h"
+#include "modules/sites/site_file/option_keys.h"
+#include "modules/sites/site_file/site_file.h"
 
 /* The messages of one kind end after this size, so that all kinds fit into a reply. */
 #define FINDINGS_BYTES_MAX    (32u << 10)

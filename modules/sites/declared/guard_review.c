@@ -1,9 +1,9 @@
 #include "modules/sites/declared/guard_review.h"
 
 #include "core/conf/networks.h"
-#include "core/programs/hivemind/output/json.h"
+#include "core/plugin_host/output/json.h"
 #include "core/state/sites/declared_guards.h"
-#include "modules/sites/files/site_file.h"
+#include "modules/sites/site_file/site_file.h"
 
 #include <hivemind/sites.h>
 

@@ -1,5 +1,5 @@
 /* What a change of sites means for the undeclared names, which have the guards of their service
- * (core/service/service_guards.h). */
+ * (core/sites/service_guards.h). */
 #pragma once
 
 #include "core/state/sites/site_preview.h"

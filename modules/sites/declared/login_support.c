@@ -1,7 +1,7 @@
 #include "modules/sites/declared/login_support.h"
 
 #include "core/node/module_sites.h"
-#include "core/programs/hivemind/output/json.h"
+#include "core/plugin_host/output/json.h"
 #include "core/state/sites/declared_sites.h"
 #include "ngx_hivemind/protocol/local_config.h"
 

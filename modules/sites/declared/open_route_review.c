@@ -1,7 +1,7 @@
 #include "modules/sites/declared/open_route_review.h"
 
-#include "core/programs/hivemind/output/json.h"
-#include "core/service/site_declaration.h"
+#include "core/plugin_host/output/json.h"
+#include "core/sites/site_declaration.h"
 
 constexpr size_t WARNINGS_MAX = 64;
 

@@ -2,7 +2,7 @@
  * site too. */
 #pragma once
 
-#include "core/service/site_structs.h"
+#include "core/sites/site_structs.h"
 
 #include <jansson.h>
 

@@ -1,7 +1,7 @@
 #include "modules/sites/declared/password_review.h"
 
 #include "core/node/module_sites.h"
-#include "core/service/certificate_zones.h"
+#include "core/sites/certificate_zones.h"
 #include "core/state/sites/declared_sites.h"
 #include "ngx_hivemind/protocol/https_records.h"
 

@@ -2,7 +2,7 @@
 
 #include "core/conf/parser.h"
 #include "core/conf/plain_file.h"
-#include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
+#include "core/plugin_host/command_line/module_commands.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* Reads the site files that the arguments of a command name. */
 #pragma once
 
-#include "modules/sites/files/site_file.h"
+#include "modules/sites/site_file/site_file.h"
 
 #include <hivemind/command.h>
 

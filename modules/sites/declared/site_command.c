@@ -1,14 +1,14 @@
 /* `hivemind site`: applies, exports, lists and deletes declared sites. */
 #include "core/base/utf8.h"
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
-#include "core/programs/hivemind/framework/reviews.h"
-#include "core/programs/hivemind/output/show.h"
+#include "core/plugin_host/command_line/cli.h"
+#include "core/plugin_host/command_line/module_commands.h"
+#include "modules/lib/client/reviews.h"
+#include "modules/lib/output/show.h"
 #include "modules/sites/commands.h"
 #include "modules/sites/declared/site_arguments.h"
-#include "modules/sites/files/redirect_loops.h"
-#include "modules/sites/files/site_operation.h"
 #include "modules/sites/nginx_report.h"
+#include "modules/sites/site_file/redirect_loops.h"
+#include "modules/sites/site_file/site_operation.h"
 
 #include <hivemind/sites.h>
 

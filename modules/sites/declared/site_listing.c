@@ -1,7 +1,7 @@
 #include "modules/sites/declared/site_listing.h"
 
 #include "core/node/module_sites.h"
-#include "core/service/site_messages.h"
+#include "core/sites/site_messages.h"
 #include "core/state/sites/declared_sites.h"
 #include "core/wire/site_requests.h"
 

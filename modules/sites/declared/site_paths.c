@@ -1,7 +1,7 @@
 #include "modules/sites/declared/site_paths.h"
 
 #include "core/service/site_settings.h"
-#include "modules/sites/files/site_file.h"
+#include "modules/sites/site_file/site_file.h"
 
 /* ---- audiences ---- */
 

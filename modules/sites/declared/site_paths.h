@@ -1,7 +1,7 @@
 /* What the rules of one name do with a path, and the paths at which that result changes. No I/O. */
 #pragma once
 
-#include "core/service/site_access.h"
+#include "core/sites/site_access.h"
 #include "modules/sites/declared/allowlist_operations.h"
 
 /* The clients that may request a path. The comparison of sites learns about restrictions only from

@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/node/module_sites.h"
-#include "core/service/site_messages.h"
+#include "core/sites/site_messages.h"
 #include "core/state/membership/feature_gate.h"
 #include "core/state/membership/feature_hold.h"
 #include "core/state/sites/kept_rules.h"

@@ -3,7 +3,7 @@
  * change. */
 #pragma once
 
-#include "core/service/site_structs.h"
+#include "core/sites/site_structs.h"
 
 #include <hivemind/module.h>
 

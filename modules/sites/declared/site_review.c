@@ -4,7 +4,7 @@
 #include "core/node/catalog/service_index.h"
 #include "core/node/module_sites.h"
 #include "core/node/runtime/node_struct.h"
-#include "core/programs/hivemind/output/json.h"
+#include "core/plugin_host/output/json.h"
 #include "core/state/sites/declared_sites.h"
 #include "modules/sites/declared/decision_preview.h"
 #include "modules/sites/declared/effect_text.h"
@@ -14,7 +14,7 @@
 #include "modules/sites/declared/password_review.h"
 #include "modules/sites/declared/site_requests.h"
 #include "modules/sites/declared/upstream_review.h"
-#include "modules/sites/files/redirect_loops.h"
+#include "modules/sites/site_file/redirect_loops.h"
 
 #include <hivemind/dns_zones.h>
 #include <hivemind/records.h>

@@ -1,6 +1,6 @@
 #include "modules/sites/declared/upstream_review.h"
 
-#include "core/programs/hivemind/output/json.h"
+#include "core/plugin_host/output/json.h"
 #include "core/state/authorization/authorization.h"
 #include "core/state/sites/declared_guards.h"
 #include "core/state/sites/declared_sites.h"

@@ -1,9 +1,9 @@
 /* `hivemind pause` and `hivemind resume`: the maintenance of a service. */
 #include "core/base/typed_text.h"
 #include "core/conf/value.h"
-#include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
-#include "core/service/service_pause.h"
+#include "core/plugin_host/command_line/module_commands.h"
 #include "core/service/traffic_split.h"
+#include "core/sites/service_pause.h"
 #include "modules/sites/commands.h"
 #include "modules/sites/nginx_report.h"
 

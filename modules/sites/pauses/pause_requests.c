@@ -1,11 +1,11 @@
 #include "modules/sites/pauses/pause_requests.h"
 
 #include "core/conf/networks.h"
+#include "core/plugin_host/output/json.h"
 #include "core/private_api/availability_calls.h"
-#include "core/programs/hivemind/output/json.h"
 #include "core/service/availability.h"
-#include "core/service/service_pause.h"
 #include "core/service/traffic_split.h"
+#include "core/sites/service_pause.h"
 #include "core/state/sites/declared_sites.h"
 #include "core/state/view/view.h"
 #include "core/wire/feature.h"

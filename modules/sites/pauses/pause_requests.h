@@ -1,4 +1,4 @@
-/* The control role's requests about pauses (core/service/service_pause.h). */
+/* The control role's requests about pauses (core/sites/service_pause.h). */
 #pragma once
 
 #include <hivemind/module.h>

@@ -1,5 +1,5 @@
 /* `hivemind split`: shows, sets or ends the traffic split of a service. */
-#include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
+#include "core/plugin_host/command_line/module_commands.h"
 #include "core/service/traffic_split.h"
 #include "modules/sites/nginx_report.h"
 

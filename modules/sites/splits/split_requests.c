@@ -1,10 +1,10 @@
 #include "modules/sites/splits/split_requests.h"
 
 #include "core/private_api/availability_calls.h"
-#include "core/programs/hivemind/output/show.h"
 #include "core/service/availability.h"
 #include "core/service/traffic_split.h"
 #include "core/state/sites/declared_sites.h"
+#include "modules/lib/output/show.h"
 #include "modules/sites/confirmed_changes.h"
 #include "modules/sites/setting_review.h"
 #include "ngx_hivemind/protocol/requests.h"

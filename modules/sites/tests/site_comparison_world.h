@@ -2,7 +2,7 @@
 #pragma once
 
 #include "modules/sites/declared/effect_text.h"
-#include "modules/sites/files/site_file.h"
+#include "modules/sites/site_file/site_file.h"
 #include "tests/unit/state/sites/site_world.h"
 
 #define INSTANCES_MAX 8

@@ -1,6 +1,6 @@
 /* The warning about `allow: any` in a route of a restricted site. */
 #include "modules/sites/declared/open_route_review.h"
-#include "modules/sites/files/site_file.h"
+#include "modules/sites/site_file/site_file.h"
 #include "tests/unit/test.h"
 
 #define SITE(allow, routes) \

@@ -1,6 +1,6 @@
 /* Tests the parser of site files. */
-#include "modules/sites/files/redirect_loops.h"
-#include "modules/sites/files/site_file.h"
+#include "modules/sites/site_file/redirect_loops.h"
+#include "modules/sites/site_file/site_file.h"
 #include "tests/unit/test.h"
 
 #define SHOP_WITH(more) "{name: 'shop.example', service: shop, allow: any, " more "}, "

@@ -1,6 +1,6 @@
 /* `hivemind traffic`: shows the requests, errors and response times of the last minute. */
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/framework/plugin_loading/module_commands.h"
+#include "core/plugin_host/command_line/cli.h"
+#include "core/plugin_host/command_line/module_commands.h"
 #include "core/wire/traffic_requests.h"
 #include "modules/sites/commands.h"
 

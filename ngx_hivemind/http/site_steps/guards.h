@@ -1,4 +1,4 @@
-/* The guards of a service (core/service/service_guards.h), for the requests that reach the service
+/* The guards of a service (core/sites/service_guards.h), for the requests that reach the service
  * through an undeclared name or an upstream with `service=`. */
 #pragma once
 

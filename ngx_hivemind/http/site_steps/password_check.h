@@ -1,8 +1,8 @@
 /* Basic authentication (RFC 7617) for a login with `users`. */
 #pragma once
 
-#include "core/service/password.h"
-#include "core/service/site_options.h"
+#include "core/sites/password.h"
+#include "core/sites/site_options.h"
 
 #include <ngx_config.h>
 #include <ngx_core.h>

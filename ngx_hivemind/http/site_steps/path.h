@@ -1,4 +1,4 @@
-/* Checks every spelling of a path that a backend may understand. core/service/request_path.c parses
+/* Checks every spelling of a path that a backend may understand. core/sites/request_path.c parses
  * the spellings. */
 #pragma once
 

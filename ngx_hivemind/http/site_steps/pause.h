@@ -1,4 +1,4 @@
-/* `hivemind pause`: the requests that need a paused service (core/service/service_pause.h). */
+/* `hivemind pause`: the requests that need a paused service (core/sites/service_pause.h). */
 #pragma once
 
 #include "ngx_hivemind/http/request/site_request.h"

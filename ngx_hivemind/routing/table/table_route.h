@@ -101,7 +101,7 @@ struct hm_route_draft {
     size_t count;
     struct hm_index by_addr;
     struct hm_bytes rules;              /* the route's rules (site_rules.h); not owned */
-    struct hm_bytes guards;             /* see core/service/service_guards.h; not owned */
+    struct hm_bytes guards;             /* see core/sites/service_guards.h; not owned */
     const struct hm_pool_share *shares; /* the service's traffic split; not owned */
     uint32_t share_count;
 };
@@ -175,7 +175,7 @@ static inline unsigned hm_route_marks(const struct hm_route *route)
 struct hm_bytes hm_route_text(const struct hm_route *route);
 /* The rules of a site or service (site_rules.h); empty: it has none. */
 struct hm_bytes hm_route_rules(const struct hm_route *route);
-/* A line in the rules of a service, followed by a value of core/service/service_pause.h. */
+/* A line in the rules of a service, followed by a value of core/sites/service_pause.h. */
 #define HM_RULE_PAUSE "paused="
 bool hm_route_is_paused(const struct hm_route *route);
 /* The guards of a service; empty for any other route. */

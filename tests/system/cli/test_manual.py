@@ -125,7 +125,7 @@ def test_the_first_help_is_short_and_grouped_by_task():
     assert "`hivemind help topics`" in text and "three-node-cluster" not in text, text
     sections = [re.findall(r"^  (\S+)", section, re.M) for section in text.split("\n\n")[1:-1]]
     assert sections[0][0] == "init" and {"announce", "site"} <= set(sections[1]) and "doctor" in sections[2], sections
-    assert set(sections[-1]) <= {"dc", "http", "names", "store", "vip"}, "add a new command to a section in core/programs/hivemind/main.c"
+    assert set(sections[-1]) <= {"dc", "http", "names", "store", "vip"}, "add a new command to a section in modules/program/main.c"
 
 
 def test_aliases_are_documented_without_a_line_in_the_help():

@@ -58,7 +58,7 @@ def test_the_package_has_the_monitoring_files_that_the_manual_names():
 @pytest.mark.needs("static_program")
 @pytest.mark.no_coverage
 def test_the_static_program_is_hardened():
-    program = BUILD / "modules/static_binary/hivemind-static"
+    program = BUILD / "modules/program/static/hivemind-static"
     check_file(program, program)
 
 

@@ -577,7 +577,7 @@ def check_ansible_rotation(recipe, hosts, deployment):
 def pack_programs(path):
     """As `./build.sh tarball` does, without what a container does not need."""
     with tarfile.open(path, "w:gz") as archive:
-        for program in ("modules/static_binary/hivemind-static", "core/programs/lite/hivemind-lite"):
+        for program in ("modules/program/static/hivemind-static", "core/programs/lite/hivemind-lite"):
             name = pathlib.Path(program).name.removesuffix("-static")
             archive.add(machine.BUILD / program, f"hivemind-0.7.0-linux-x86_64/bin/{name}")
 

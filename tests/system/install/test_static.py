@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.plain, pytest.mark.needs("static_program")]
 
 @pytest.fixture(autouse=True)
 def static_program(monkeypatch):
-    monkeypatch.setattr(system, "HIVEMIND", system.BUILD / "modules" / "static_binary" / "hivemind-static")
+    monkeypatch.setattr(system, "HIVEMIND", system.BUILD / "modules" / "program" / "static" / "hivemind-static")
 
 
 def test_the_static_program_runs_the_built_in_roles():

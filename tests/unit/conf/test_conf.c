@@ -1,7 +1,7 @@
 /* Tests parsing YAML against a schema: values, defaults, merging several files, and printing. */
 #include "core/conf/printer.h"
 #include "core/conf/similar_words.h"
-#include "core/programs/hivemind/output/show.h"
+#include "modules/lib/output/show.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/conf/conf_fixture.h"
 

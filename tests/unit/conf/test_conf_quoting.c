@@ -1,7 +1,7 @@
 /* Tests quoting: a string that a program writes into a configuration file must be parsed back
  * unchanged, both by the node and by nginx. */
 #include "core/conf/quoting.h"
-#include "core/programs/hivemind/local_system/program.h"
+#include "core/io/machine/program.h"
 #include "tests/unit/conf/conf_fixture.h"
 
 #include <stdio.h>

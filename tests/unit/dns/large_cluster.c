@@ -6,7 +6,7 @@
 #include "core/node/runtime/module_internal.h"
 #include "core/node/subsystems.h"
 #include "core/service/host_config.h"
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "tests/authorized_joins.h"
 #include "tests/conf_parse.h"

@@ -7,7 +7,7 @@
 #include "core/node/modules.h"
 #include "core/node/runtime/module_internal.h"
 #include "core/service/site_settings.h"
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 #include "tests/unit/dns/large_cluster.h"
 #include "tests/unit/test.h"
 

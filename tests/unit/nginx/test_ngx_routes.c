@@ -3,7 +3,7 @@
 
 #include "core/node/catalog/service_index.h"
 #include "core/service/availability.h"
-#include "core/service/site_messages.h"
+#include "core/sites/site_messages.h"
 #include "core/state/sites/declared_sites.h"
 #include "ngx_hivemind/routing/route_builder.h"
 #include "ngx_hivemind/routing/site_rules.h"

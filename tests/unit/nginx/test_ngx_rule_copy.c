@@ -1,8 +1,8 @@
 /* Tests which rules nginx keeps after a restore, and when the leader forgets the
  * restore. Two state machines with the same first events are the lost cluster and its restored
  * backup. */
-#include "core/service/service_pause.h"
 #include "core/service/traffic_split.h"
+#include "core/sites/service_pause.h"
 #include "core/wire/feature.h"
 #include "ngx_hivemind/node/rule_copy.h"
 #include "tests/unit/state/sites/site_world.h"

@@ -109,8 +109,6 @@ endif
 # Loads the modules instead of linking them. The modules resolve their symbols in the test program.
 test_module_load = executable('test_module_load', 'test_module_load.c',
   c_args: '-DMODULES="' + meson.project_build_root() / 'modules"', export_dynamic: true,
-  link_whole: [base_lib, crypto_lib, service_lib, wire_lib, push_lib, gossip_lib, effects_lib, log_lib, state_lib, output_lib, conf_lib, node_lib, io_lib, machine_lib],
-  objects: hivemind.extract_objects(cli_files_without_main),
-  dependencies: [cluster_problems, io, machine, output, unit_test, meson.get_compiler('c').find_library('dl', required: false)])
+  link_whole: program_libs, dependencies: program_deps + [unit_test])
 test('module_load', test_module_load, depends: modules_so, suite: 'unit')
 quick_tests += test_module_load

@@ -1,7 +1,7 @@
 /* Tests the patterns of name lists, and offline tokens that have a list. */
 #include "core/crypto/offline_token.h"
 #include "core/service/name_list.h"
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 #include "tests/unit/test.h"
 
 #include <string.h>

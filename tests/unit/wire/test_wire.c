@@ -2,7 +2,7 @@
  * rejected. */
 #include "core/base/memory.h"
 #include "core/base/utf8.h"
-#include "core/service/check_tag.h"
+#include "core/service/tags/check_tag.h"
 #include "core/wire/message.h"
 #include "tests/unit/test.h"
 

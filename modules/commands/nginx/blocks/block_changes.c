@@ -1,8 +1,8 @@
 /* The hooks with which `announce` and `withdraw` write and delete guarded blocks. */
 #include "core/base/pidfd.h"
+#include "core/io/machine/generated_file.h"
 #include "core/io/os/text_file.h"
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/local_system/generated_file.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "modules/commands/nginx/blocks/block_file.h"
 #include "modules/commands/nginx/blocks/block_port.h"
 #include "modules/commands/nginx/blocks/directory_overlaps.h"

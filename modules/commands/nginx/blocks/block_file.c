@@ -1,8 +1,8 @@
 #include "modules/commands/nginx/blocks/block_file.h"
 
 #include "core/base/hash.h"
+#include "core/io/machine/generated_file.h"
 #include "core/io/os/text_file.h"
-#include "core/programs/hivemind/local_system/generated_file.h"
 #include "ngx_hivemind/protocol/service_blocks.h"
 
 #include <glob.h>

@@ -2,8 +2,8 @@
  * this name, so a port has at most one block. Any user can read the file. */
 #pragma once
 
-#include "modules/commands/lib/installed_software/nginx_install.h"
 #include "modules/commands/nginx/blocks/block_kinds.h"
+#include "modules/lib/installed_software/nginx_install.h"
 
 struct hm_block_file {
     char path[HM_NGINX_FILE_BYTES];

@@ -1,7 +1,7 @@
 #include "modules/commands/nginx/blocks/block_kinds.h"
 
-#include "core/service/files_tag.h"
-#include "core/service/relay_tag.h"
+#include "core/service/tags/files_tag.h"
+#include "core/service/tags/relay_tag.h"
 #include "modules/commands/nginx/blocks/files_block.h"
 #include "modules/commands/nginx/blocks/relay_block.h"
 

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "core/base/bytes.h"
-#include "core/programs/hivemind/commands/services/block_hooks.h"
 #include "core/wire/message.h"
+#include "modules/lib/client/block_hooks.h"
 
 struct hm_block_template {
     const char *option; /* of `announce`, such as "--files"; the block's file records it */

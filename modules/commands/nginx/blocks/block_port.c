@@ -1,9 +1,9 @@
 #include "modules/commands/nginx/blocks/block_port.h"
 
+#include "core/io/machine/http_probe.h"
+#include "core/io/machine/port_owner.h"
 #include "core/io/os/text_file.h"
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/local_system/http_probe.h"
-#include "core/programs/hivemind/local_system/port_owner.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "ngx_hivemind/protocol/service_blocks.h"
 
 #include <hivemind/system.h>

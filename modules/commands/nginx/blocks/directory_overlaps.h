@@ -2,7 +2,7 @@
  * directories, and only a control node knows the restrictions. */
 #pragma once
 
-#include "core/programs/hivemind/commands/services/block_hooks.h"
+#include "modules/lib/client/block_hooks.h"
 
 /* Implements `list_overlaps` of hm_block_hooks. */
 [[nodiscard]] bool hm_directory_overlaps_list(const struct hm_control_client *node, uint16_t port,

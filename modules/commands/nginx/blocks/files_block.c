@@ -2,7 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "core/conf/quoting.h"
-#include "core/programs/hivemind/framework/cli.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "ngx_hivemind/protocol/service_blocks.h"
 
 #include <errno.h>

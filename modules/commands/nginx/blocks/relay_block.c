@@ -1,8 +1,8 @@
 #include "modules/commands/nginx/blocks/relay_block.h"
 
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/local_system/port_owner.h"
-#include "modules/commands/lib/installer/nginx_listeners.h"
+#include "core/io/machine/port_owner.h"
+#include "core/plugin_host/command_line/cli.h"
+#include "modules/lib/installer/nginx_listeners.h"
 #include "ngx_hivemind/protocol/service_blocks.h"
 
 /* Each directive replaces a default of nginx, or a value that the block could inherit from `http`.

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "core/base/bytes.h"
-#include "core/programs/hivemind/commands/services/block_hooks.h"
+#include "modules/lib/client/block_hooks.h"
 
 [[nodiscard]] bool hm_relay_block_write(const struct hm_block_request *request,
                                         struct hm_buf *server, struct hm_buf *readiness);

@@ -1,6 +1,6 @@
 /* Tests the check `site-declarations`. This file replaces the doctor and its control node, because
  * no command can store an invalid record. */
-#include "core/service/site_messages.h"
+#include "core/sites/site_messages.h"
 #include "core/state/sites/declared_sites.h"
 #include "core/wire/site_requests.h"
 #include "modules/commands/nginx/admin.h"

@@ -1,11 +1,11 @@
 #include "modules/commands/setup/key_rotation/key_readers.h"
 
 #include "core/io/control_socket/control_socket.h"
-#include "core/programs/hivemind/framework/node_paths.h"
-#include "core/programs/hivemind/local_system/systemd.h"
+#include "core/io/machine/systemd.h"
+#include "core/plugin_host/loading/node_paths.h"
 #include "core/wire/node_conditions.h"
-#include "modules/commands/lib/installed_software/nginx_install.h"
 #include "modules/commands/setup/setup.h"
+#include "modules/lib/installed_software/nginx_install.h"
 #include "ngx_hivemind/config_reader/config_tree.h"
 
 #include <hivemind/system.h>

@@ -3,12 +3,12 @@
  * then restarts the programs whose keys differ from the files. Each step compares the actual state
  * with the round's result, so repeating a round completes an interrupted round. */
 #include "core/conf/error_list.h"
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/local_system/systemd.h"
-#include "modules/commands/lib/installed_software/process_age.h"
+#include "core/io/machine/systemd.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "modules/commands/setup/commands.h"
 #include "modules/commands/setup/key_rotation/rotation_files.h"
 #include "modules/commands/setup/key_rotation/rotation_peers.h"
+#include "modules/lib/installed_software/process_age.h"
 
 #include <hivemind/system.h>
 

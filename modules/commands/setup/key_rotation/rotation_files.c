@@ -2,9 +2,9 @@
 
 #include "core/io/disk/disk.h"
 #include "core/io/disk/key_file.h"
+#include "core/io/machine/generated_file.h"
 #include "core/io/os/text_file.h"
 #include "core/node/node.h"
-#include "core/programs/hivemind/local_system/generated_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 #include "modules/commands/setup/key_rotation/rotation_peers.h"
 
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/probes/key_probe.h"
+#include "core/plugin_host/command_line/cli.h"
+#include "modules/lib/probes/key_probe.h"
 
 #include <jansson.h>
 

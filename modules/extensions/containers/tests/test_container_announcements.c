@@ -1,5 +1,5 @@
 /* Tests how the host role applies the container lists that the label reader sends. */
-#include "core/programs/hivemind/framework/plugin_loading/module_loader.h"
+#include "core/plugin_host/loading/module_loader.h"
 #include "modules/extensions/containers/messages.def"
 #include "modules/roles/host/extension.h"
 #include "modules/roles/host/tests/host_steps.h"

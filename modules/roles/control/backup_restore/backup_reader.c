@@ -1,11 +1,11 @@
 #include "modules/roles/control/backup_restore/backup_reader.h"
 
 #include "core/node/control/restore.h"
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/output/column_printer.h"
-#include "core/service/service_pause.h"
+#include "core/plugin_host/command_line/cli.h"
 #include "core/service/traffic_split.h"
+#include "core/sites/service_pause.h"
 #include "core/state/sites/kept_kinds.h"
+#include "modules/lib/output/column_printer.h"
 
 #include <errno.h>
 #include <fcntl.h>

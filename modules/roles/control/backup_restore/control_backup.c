@@ -1,5 +1,5 @@
 /* `hivemind control backup`: writes a backup of the control plane to a file, or checks one. */
-#include "core/programs/hivemind/local_system/generated_file.h"
+#include "core/io/machine/generated_file.h"
 #include "modules/roles/control/backup_restore/backup_reader.h"
 #include "modules/roles/control/commands.h"
 

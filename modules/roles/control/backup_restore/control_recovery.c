@@ -1,6 +1,6 @@
 /* `hivemind control recover`, `rejoin` and `bootstrap`: the commands for a control plane that
  * has permanently lost its quorum, or has never reached one. */
-#include "core/programs/hivemind/framework/installation.h"
+#include "core/plugin_host/loading/installation.h"
 #include "modules/roles/control/backup_restore/stopped_rejoin.h"
 
 #include <stdio.h>

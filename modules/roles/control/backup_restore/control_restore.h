@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/node/log_management/backup_check.h"
-#include "core/programs/hivemind/framework/cli.h"
+#include "core/plugin_host/command_line/cli.h"
 
 #define HM_RESTORE_REPLACE_HELP                                                             \
     "Replace this node's control data, which is moved to a quarantine directory. Stop all " \

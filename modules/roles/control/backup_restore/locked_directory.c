@@ -1,6 +1,6 @@
 #include "modules/roles/control/backup_restore/locked_directory.h"
 
-#include "core/programs/hivemind/framework/cli.h"
+#include "core/plugin_host/command_line/cli.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 
 #include "core/io/os/interface_addresses.h"
 #include "core/service/check_failure.h"
-#include "core/service/check_tag.h"
+#include "core/service/tags/check_tag.h"
 #include "modules/roles/host/health_checks/check_command.h"
 #include "modules/roles/host/health_checks/port_scanner.h"
 

@@ -1,6 +1,6 @@
 #include "modules/roles/host/health_checks/check_plan.h"
 
-#include "core/service/check_tag.h"
+#include "core/service/tags/check_tag.h"
 
 #include <string.h>
 

@@ -36,8 +36,8 @@ extern const struct hm_conf_schema hm_check_schema;
 /* Reads a plan from a service's configuration section. The plan borrows the section's strings. */
 void hm_check_plan_read(const struct hm_conf_node *service, struct hm_check_plan *out,
                         struct hm_conf_errors *errors);
-/* Builds the plan of an announced service from its tags (core/service/check_tag.h). `host` is the
- * HTTP Host header, or NULL. Free the plan with hm_check_plan_fini. */
+/* Builds the plan of an announced service from its tags (core/service/tags/check_tag.h). `host` is
+ * the HTTP Host header, or NULL. Free the plan with hm_check_plan_fini. */
 struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, const char *host);
 /* Returns the default check, which fails if a port that was open has closed. It owns nothing. */
 struct hm_check_plan hm_check_plan_default(void);

@@ -2,7 +2,7 @@
 
 #include "core/base/socket_address.h"
 #include "core/service/check_failure.h"
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 #include "modules/roles/host/health_checks/check_grpc.h"
 #include "modules/roles/host/health_checks/check_http.h"
 #include "modules/roles/host/health_checks/check_tls.h"

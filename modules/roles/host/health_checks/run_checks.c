@@ -5,8 +5,8 @@
 #include "core/base/child_process.h"
 #include "core/base/pidfd.h"
 #include "core/io/os/interface_addresses.h"
-#include "core/programs/hivemind/framework/cli.h"
-#include "core/programs/hivemind/framework/settings_reader.h"
+#include "core/plugin_host/command_line/cli.h"
+#include "core/plugin_host/loading/settings_reader.h"
 #include "modules/roles/host/health_checks/check_run.h"
 
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 /* Actions and assertions for the tests of the host role. */
 #pragma once
 
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 #include "modules/modules.h"
 #include "tests/unit/module_fixture.h"
 #include "tests/unit/test.h"

@@ -1,8 +1,8 @@
 /* POST /services: announces a service of this host. */
 #include "modules/roles/http/routes/route_table.h"
 
-#include "core/programs/hivemind/output/show.h"
 #include "core/service/site_settings.h"
+#include "modules/lib/output/show.h"
 #include "modules/roles/http/routes/instance_change.h"
 #include "modules/roles/http/server/instance_ids.h"
 

@@ -1,7 +1,7 @@
 /* GET /events: the events of the cluster, in the order of the log. */
 #include "modules/roles/http/routes/route_table.h"
 
-#include "core/programs/hivemind/output/show.h"
+#include "modules/lib/output/show.h"
 #include "modules/roles/http/server/api.h"
 
 #include <hivemind/system.h>

@@ -1,7 +1,7 @@
 /* The state of the cluster in a few words. */
 #pragma once
 
-#include "core/programs/hivemind/problems/cluster_survey.h"
+#include "modules/lib/problems/cluster_survey.h"
 #include "modules/roles/http/routes/severity.h"
 
 /* Appends the headline for a complete survey and its list of problems, and returns the severity of

@@ -1,10 +1,10 @@
 #include "modules/roles/http/routes/instance_change.h"
 
 #include "core/private_api/host_services.h"
-#include "core/programs/hivemind/output/change_effect.h"
-#include "core/programs/hivemind/output/connection_wait.h"
-#include "core/programs/hivemind/output/show.h"
 #include "core/service/availability.h"
+#include "modules/lib/instance_changes/change_review.h"
+#include "modules/lib/instance_changes/connection_wait.h"
+#include "modules/lib/output/show.h"
 
 #include <hivemind/system.h>
 

@@ -1,5 +1,5 @@
 /* Routes for Prometheus: the metrics of this node, and a list of targets. */
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 #include "core/wire/metrics_text.h"
 
 #include "modules/roles/http/routes/route_table.h"

@@ -1,11 +1,11 @@
 /* The routes that are also CLI commands, generated from
- * core/programs/hivemind/output/operations.def. */
+ * modules/lib/output/operations.def. */
 #include "modules/roles/http/routes/route_table.h"
 
 #include "core/conf/tree.h"
-#include "core/programs/hivemind/output/request_builder.h"
-#include "core/programs/hivemind/output/show.h"
-#include "core/programs/hivemind/problems/voter_state.h"
+#include "core/plugin_host/output/request_builder.h"
+#include "modules/lib/output/show.h"
+#include "modules/lib/problems/voter_state.h"
 #include "modules/roles/http/routes/instance_change.h"
 #include "modules/roles/http/routes/survey_request.h"
 #include "modules/roles/http/server/listing.h"
@@ -123,7 +123,7 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
 #define HM_QUERY HM_ARGUMENT
 #define HM_COMMAND(...)
 #define HM_ROUTE(...)
-#include "core/programs/hivemind/output/operations.def"
+#include "modules/lib/output/operations.def"
 
 #define HM_OPERATION(operation, request_message, reply_kind, ...)                                                \
     static const struct hm_message operation##_question = request_message;                                    \
@@ -140,5 +140,5 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
         .help = help_, .example = example_, .answer = answer_, .question = &operation##_question,  \
         .question_fields = operation##_fields, .reply = (enum hm_message_kind)operation##_answer,  \
         .parameters = {operation##_keys, HM_COUNT(operation##_keys), "Request parameters."}, __VA_ARGS__};
-#include "core/programs/hivemind/output/operations.def"
+#include "modules/lib/output/operations.def"
 /* clang-format on */

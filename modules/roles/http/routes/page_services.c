@@ -11,9 +11,9 @@
  * Each of the two texts is sent only once. Later occurrences are replaced by a number, which counts
  * the earlier distinct texts.
  */
-#include "core/programs/hivemind/output/show.h"
-#include "core/service/files_tag.h"
-#include "core/service/relay_tag.h"
+#include "core/service/tags/files_tag.h"
+#include "core/service/tags/relay_tag.h"
+#include "modules/lib/output/show.h"
 #include "modules/roles/http/routes/route_table.h"
 #include "modules/roles/http/routes/severity.h"
 #include "modules/roles/http/server/api.h"

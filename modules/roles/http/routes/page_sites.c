@@ -5,7 +5,7 @@
 #include "modules/roles/http/routes/site_report.h"
 #include "modules/roles/http/routes/survey_request.h"
 #include "modules/roles/http/server/api.h"
-#include "modules/sites/files/site_operation.h"
+#include "modules/sites/site_file/site_operation.h"
 #include "ngx_hivemind/protocol/requests.h"
 
 #include <hivemind/json.h>

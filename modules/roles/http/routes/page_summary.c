@@ -1,15 +1,15 @@
 /* GET /ui/summary: what the web UI shows above its lists, and the machines that are missing. */
-#include "core/programs/hivemind/problems/cluster_problems.h"
-#include "core/programs/hivemind/problems/failed_nodes.h"
-#include "core/programs/hivemind/problems/paused_services.h"
-#include "core/programs/hivemind/problems/proxy_state.h"
-#include "core/programs/hivemind/problems/voter_state.h"
+#include "modules/lib/problems/cluster_problems.h"
+#include "modules/lib/problems/failed_nodes.h"
+#include "modules/lib/problems/paused_services.h"
+#include "modules/lib/problems/proxy_state.h"
+#include "modules/lib/problems/voter_state.h"
 #include "modules/roles/http/routes/headline.h"
 #include "modules/roles/http/routes/route_table.h"
 #include "modules/roles/http/routes/stopping_hosts.h"
 #include "modules/roles/http/routes/survey_request.h"
 #include "modules/roles/http/server/api.h"
-#include "modules/sites/files/site_operation.h"
+#include "modules/sites/site_file/site_operation.h"
 
 #include <hivemind/json.h>
 #include <hivemind/system.h>

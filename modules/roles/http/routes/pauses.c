@@ -1,8 +1,8 @@
 /* /pauses: the paused services, as in `hivemind pause`. A control node handles them. */
 #include "modules/roles/http/routes/route_table.h"
 
-#include "core/service/service_pause.h"
 #include "core/service/traffic_split.h"
+#include "core/sites/service_pause.h"
 
 static void get_pauses(struct hm_http_call *call, const struct hm_message *reply)
 {

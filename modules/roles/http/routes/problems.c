@@ -1,7 +1,7 @@
 /* GET /problems: the list of cluster problems. */
 #include "modules/roles/http/routes/route_table.h"
 
-#include "core/programs/hivemind/problems/cluster_problems.h"
+#include "modules/lib/problems/cluster_problems.h"
 #include "modules/roles/http/routes/survey_request.h"
 
 #include <hivemind/system.h>

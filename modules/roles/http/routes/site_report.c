@@ -1,8 +1,8 @@
 #include "modules/roles/http/routes/site_report.h"
 
-#include "core/programs/hivemind/output/json.h"
-#include "core/programs/hivemind/problems/paused_services.h"
+#include "core/plugin_host/output/json.h"
 #include "core/service/availability_text.h"
+#include "modules/lib/problems/paused_services.h"
 #include "modules/roles/http/routes/erring_instances.h"
 #include "modules/roles/http/routes/site_certificates.h"
 #include "modules/roles/http/routes/stopping_hosts.h"

@@ -1,9 +1,9 @@
 /* Decides whether each site works, from its rules, its instances and the nginx nodes. No I/O. */
 #pragma once
 
-#include "core/programs/hivemind/problems/proxy_state.h"
+#include "modules/lib/problems/proxy_state.h"
 #include "modules/roles/http/routes/severity.h"
-#include "modules/sites/files/site_inventory.h"
+#include "modules/sites/site_file/site_inventory.h"
 
 enum hm_instance_selection : uint8_t {
     HM_INSTANCES_ALL,

@@ -2,7 +2,7 @@
 #include "modules/roles/http/routes/route_table.h"
 
 #include "modules/roles/http/server/api.h"
-#include "modules/sites/files/site_operation.h"
+#include "modules/sites/site_file/site_operation.h"
 
 /* Each request holds the list of all sites. Readers cannot take the places of writers. */
 #define READS_MAX    4u

@@ -1,6 +1,6 @@
 #include "modules/roles/http/routes/stopping_hosts.h"
 
-#include "core/programs/hivemind/output/json.h"
+#include "core/plugin_host/output/json.h"
 #include "core/wire/member_states.h"
 #include "modules/roles/http/routes/severity.h"
 

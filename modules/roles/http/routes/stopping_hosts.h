@@ -5,7 +5,7 @@
  * A set of hosts is a JSON object that maps lowercase names to names. Null is an empty set. */
 #pragma once
 
-#include "core/programs/hivemind/problems/cluster_survey.h"
+#include "modules/lib/problems/cluster_survey.h"
 
 /* Returns the new set of the stopping members. */
 [[nodiscard]] json_t *hm_stopping_hosts_list(const struct hm_members_reply *members);

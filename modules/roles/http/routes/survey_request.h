@@ -1,7 +1,7 @@
 /* Runs the survey of the cluster (cluster_survey.h) for a request. */
 #pragma once
 
-#include "core/programs/hivemind/problems/cluster_survey.h"
+#include "modules/lib/problems/cluster_survey.h"
 #include "modules/roles/http/server/listing.h"
 
 /* Starts the zeroed `survey` if `reply` is null, and otherwise continues it. `add_page` must add

@@ -1,6 +1,6 @@
 #include "modules/roles/http/server/event_stream.h"
 
-#include "core/programs/hivemind/output/show.h"
+#include "modules/lib/output/show.h"
 #include "modules/roles/http/server/api.h"
 #include "modules/roles/http/server/request_context.h"
 

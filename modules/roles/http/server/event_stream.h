@@ -7,7 +7,7 @@
  * thread unless noted otherwise. */
 #pragma once
 
-#include "core/programs/hivemind/output/event_hosts.h"
+#include "modules/lib/output/event_hosts.h"
 #include "modules/roles/http/server/server.h"
 
 #include <hivemind/http.h>

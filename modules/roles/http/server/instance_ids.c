@@ -1,6 +1,6 @@
 #include "modules/roles/http/server/instance_ids.h"
 
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -5,8 +5,8 @@
  * merged. All functions run on the HTTP thread. */
 #pragma once
 
-#include "core/programs/hivemind/output/json_printer.h"
 #include "core/service/instance_pager.h"
+#include "modules/lib/output/json_printer.h"
 #include "modules/roles/http/server/request_context.h"
 
 enum hm_http_listing_stage {

@@ -1,7 +1,7 @@
 #include "modules/roles/http/server/request_context.h"
 
 #include "core/base/utf8.h"
-#include "core/programs/hivemind/output/request_builder.h"
+#include "core/plugin_host/output/request_builder.h"
 #include "modules/roles/http/server/api.h"
 #include "modules/roles/http/server/listing.h"
 #include "modules/roles/http/server/router.h"

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "core/conf/parser.h"
-#include "core/programs/hivemind/output/json.h"
+#include "core/plugin_host/output/json.h"
 #include "core/wire/message.h"
 #include "modules/roles/http/server/permissions.h"
 #include "modules/roles/http/server/server.h"

@@ -2,7 +2,7 @@
 
 #include "core/private_api/host_services.h"
 #include "core/service/service_rules.h"
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 #include "core/wire/limits.h"
 #include "modules/roles/http/server/request_context.h"
 

@@ -1,8 +1,8 @@
 /* Tests the states that the node decides for the web UI. */
-#include "core/programs/hivemind/output/problem_list.h"
-#include "core/programs/hivemind/problems/cluster_problems.h"
+#include "core/plugin_host/output/problem_list.h"
 #include "core/wire/feature.h"
 #include "modules/commands/nginx/certificate_problems.h"
+#include "modules/lib/problems/cluster_problems.h"
 #include "modules/roles/http/routes/erring_instances.h"
 #include "modules/roles/http/routes/headline.h"
 #include "modules/roles/http/routes/site_certificates.h"

@@ -1,5 +1,5 @@
 /* Tests the table and JSON output for a page of names. */
-#include "core/programs/hivemind/output/json.h"
+#include "core/plugin_host/output/json.h"
 #include "modules/roles/names/columns.h"
 #include "tests/unit/test.h"
 

@@ -4,7 +4,7 @@
  * on the rows that result from all writes, except writes that existed only on a lost disk. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/programs/hivemind/output/json.h"
+#include "core/plugin_host/output/json.h"
 #include "modules/roles/store/replica.h"
 #include "modules/roles/store/row_merge.h"
 #include "modules/roles/store/row_reader.h"

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "core/service/host_config.h"
-#include "core/service/site_messages.h"
+#include "core/sites/site_messages.h"
 #include "core/state/sites/site_changes.h"
 #include "tests/unit/state/authorization/admission_world.h"
 

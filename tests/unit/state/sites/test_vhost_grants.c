@@ -1,6 +1,6 @@
 /* Tests the rules that grant a virtual host to a service. */
 #include "core/base/random.h"
-#include "core/service/tags.h"
+#include "core/service/tags/tags.h"
 #include "core/state/sites/claim_table.h"
 #include "core/wire/service_refusals.h"
 #include "tests/unit/state/state_fixture.h"

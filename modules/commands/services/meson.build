@@ -1,0 +1,15 @@
+# The commands that register, drain and list services.
+services_commands_lib = static_library('hm_services_commands',
+  'aliases.c',
+  'announce.c',
+  'block_options.c',
+  'change_effect.c',
+  'declared_services.c',
+  'drain_wait.c',
+  'health_wait.c',
+  'named_drains.c',
+  'operations.c',
+  'propagation_output.c',
+  'services.c',
+  'setting_warnings.c',
+  include_directories: public_headers, dependencies: [command_client, cluster_problems, instance_changes])
