@@ -12,7 +12,7 @@ import sys
 # LAYERS maps each folder to the other folders and files that it may include, lowest layer first. A file belongs to the
 # layer with the longest matching path.
 WIRE = ["core/base", "core/wire"]
-FOUNDATION = WIRE + ["core/service", "core/crypto"]
+FOUNDATION = WIRE + ["core/service", "core/sites", "core/crypto"]
 LOG = WIRE + ["core/effects", "core/log"]
 BELOW_STATE = FOUNDATION + ["core/effects", "core/gossip", "core/push", "core/log"]
 STATE = BELOW_STATE + ["core/state"]
@@ -30,33 +30,44 @@ DNS = ["dns_processor/" + f for f in ("wire", "records", "dnssec", "answers", "s
 DNS_ADAPTER = "dns_processor/adapter"  # in the layer of role/, whose state it shares
 DNS_PLUGIN_ROWS = ["dns_processor/plugins.h", "dns_processor/plugin_rows.def"]
 PROGRAMS = "core/programs"
-CLI = PROGRAMS + "/hivemind"
-OUTPUT = CLI + "/output"
-MODULE_LOADER = CLI + "/framework/plugin_loading/module_loader.h"
-BELOW_CLI = CORE + [ABI, "core/private_api", "core/conf", "core/io", OUTPUT, CLI + "/local_system"]
-# The commands that administer a machine may include the private headers of the program, and the adapters' protocols.
-ADMIN = BELOW_CLI + [CLI, "dns_processor/protocol", "ngx_hivemind/protocol", "ngx_hivemind/config_reader", "modules/commands/lib"]
+# The I/O of a node. core/io/machine is a library of its own, which only the program `hivemind` links.
+NODE_IO = ["core/io/" + f for f in ("os", "disk", "transport", "control_socket", "daemon")]
+PLUGIN_HOST = "core/plugin_host"
+MODULE_LOADER = PLUGIN_HOST + "/loading/module_loader.h"
+BELOW_PLUGIN_HOST = CORE + [ABI, "core/private_api", "core/conf", "core/io"]
+LIB = "modules/lib"
+OUTPUT = [PLUGIN_HOST + "/output", LIB + "/output", LIB + "/instance_changes"]
+BELOW_OUTPUT = FOUNDATION + ["core/state", "core/conf", ABI]
+# What every command may include.
+CLI = BELOW_PLUGIN_HOST + [PLUGIN_HOST] + OUTPUT + [LIB + "/" + f for f in ("client", "problems", "probes")]
+# The commands that the program links instead of loading them, lowest layer first.
+LINKED_COMMANDS = ["modules/commands/" + f for f in ("services", "events", "logs", "authorization", "node")]
+SITE_FILE = "modules/sites/site_file"
+# The commands that administer a machine may also include the other libraries, and the adapters' protocols.
+ADMIN = CLI + [LIB, "dns_processor/protocol", "ngx_hivemind/protocol", "ngx_hivemind/config_reader"]
 ADAPTERS = ("dns_processor/", "ngx_hivemind/")
 # The only file of modules/ that an adapter may include. The build generates it.
 DNS_PLUGIN_LIST = "modules/dns/enabled_plugins.def"
-# A regular expression for the folder of a module or a DNS plugin, modules/KIND/NAME. The libraries do not match.
-MODULE_FOLDER = r"modules/(?!sites/|commands/lib\b)\w+/\w+"
+# A regular expression for the folder of a module or a DNS plugin, modules/KIND/NAME. The libraries and the program do not match.
+MODULE_FOLDER = rf"(?!(?:{'|'.join([LIB, 'modules/sites', 'modules/program', *LINKED_COMMANDS])})\b)modules/\w+/\w+"
 RESTORE = ["modules/roles/control/backup_restore/backup_reader.h", "modules/roles/control/backup_restore/control_restore.h"]
-NGINX_BELOW = CORE + [ABI, "core/conf", "core/io", "core/private_api", "core/role_support", "ngx_hivemind/config_reader",
-                      "ngx_hivemind/protocol"]
+NGINX_BELOW = CORE + NODE_IO + [ABI, "core/conf", "core/private_api", "core/role_support", "ngx_hivemind/config_reader",
+                                "ngx_hivemind/protocol"]
 NGINX = ["ngx_hivemind/" + f for f in ("routing", "https", "node")]
 # The folders whose files use nginx's API.
 NGINX_API = ["ngx_hivemind/" + f for f in ("process", "common", "http", "stream")]
 # The layers of the HTTP module, lowest first. The files of http/ itself are above all of them.
 NGINX_HTTP = ["ngx_hivemind/http/" + f for f in ("request", "servers", "upstream", "site_steps", "backend_steps", "status")]
 NGINX_TOP_FILES_MAX = 10
-HTTP_ROLE_BELOW = FOUNDATION + IO + [ABI, "core/conf", "core/private_api/host_services.h", OUTPUT, MODULE_LOADER, CLI + "/problems",
-                                     "core/private_api/notice_calls.h", "dns_processor/protocol/messages.h",
-                                     "ngx_hivemind/protocol/requests.h", "modules/sites/files"]
+HTTP_ROLE_BELOW = FOUNDATION + IO + OUTPUT + [ABI, "core/conf", "core/private_api/host_services.h", MODULE_LOADER, LIB + "/problems",
+                                              "core/private_api/notice_calls.h", "dns_processor/protocol/messages.h",
+                                              "ngx_hivemind/protocol/requests.h", SITE_FILE]
 LAYERS = {
     "core/base": [],
     "core/wire": ["core/base"],
+    "core/service/tags": WIRE + ["core/conf/value.h"],
     "core/service": WIRE + ["core/conf/networks.h", "core/conf/value.h"],
+    "core/sites": WIRE + ["core/conf/networks.h", "core/conf/value.h", "core/service"],
     "core/crypto": WIRE + ["core/service/name_list.h"],
     "core/effects": WIRE,
     "core/gossip": WIRE + ["core/crypto", "core/effects"],
@@ -85,51 +96,60 @@ LAYERS = {
     "core/io/disk": CORE + [ABI, "core/io/os"],
     "core/io/transport": FOUNDATION + [ABI, "core/effects", "core/io/os"],
     "core/io/control_socket": WIRE + [ABI, "core/service", "core/io/os"],
-    "core/io/daemon": CORE + [ABI, "core/conf", "core/io"],
-    OUTPUT: FOUNDATION + ["core/state", "core/conf", ABI],
-    CLI + "/local_system": FOUNDATION + ["core/io"],
-    CLI + "/probes": FOUNDATION + [ABI, "core/io"],
-    CLI + "/framework": BELOW_CLI,
-    CLI + "/problems": BELOW_CLI + [CLI + "/framework"],
-    CLI: BELOW_CLI,
-    PROGRAMS + "/lite": FOUNDATION + ["core/io"],
-    PROGRAMS + "/libhivemind": LOG + [ABI, "core/crypto", "core/name_registry", "core/io"],
+    "core/io/daemon": CORE + NODE_IO + [ABI, "core/conf"],
+    "core/io/machine": FOUNDATION + NODE_IO,
+    PLUGIN_HOST + "/loading": BELOW_PLUGIN_HOST,
+    PLUGIN_HOST + "/output": BELOW_OUTPUT,
+    PLUGIN_HOST + "/command_line": BELOW_PLUGIN_HOST + [PLUGIN_HOST],
+    PROGRAMS + "/lite": FOUNDATION + NODE_IO,
+    PROGRAMS + "/libhivemind": LOG + NODE_IO + [ABI, "core/crypto", "core/name_registry"],
     "dns_processor/protocol": FOUNDATION + [ABI],
     "dns_processor": DNS_BELOW,
     "ngx_hivemind/protocol": FOUNDATION + [ABI],
-    "ngx_hivemind/config_reader": [ABI, "core/base", "core/io"],
+    "ngx_hivemind/config_reader": NODE_IO + [ABI, "core/base"],
     "ngx_hivemind/routing/table": NGINX_BELOW,
     **{layer: NGINX_BELOW + NGINX[:i] for i, layer in enumerate(NGINX)},
     **{layer: NGINX_BELOW + NGINX + NGINX_API[:min(i, 2)] for i, layer in enumerate(NGINX_API)},  # stream/ does not use http/
     **{layer: NGINX_BELOW + NGINX + NGINX_API[:2] + NGINX_HTTP[:i] for i, layer in enumerate(NGINX_HTTP)},
     "ngx_hivemind": NGINX_BELOW,
     "modules": FOUNDATION + [ABI, "core/private_api", "core/name_registry", "core/conf", IO[0]],
-    "modules/sites/files": FOUNDATION + [ABI, "core/conf", "core/state/membership/feature_hold.h", OUTPUT],
-    "modules/sites": BELOW_CLI + [CLI, "ngx_hivemind/protocol"],
-    "modules/roles/control": BELOW_CLI + [CLI, "modules/modules.h", "modules/sites"],
+    LIB + "/output": BELOW_OUTPUT + OUTPUT[:1],
+    LIB + "/instance_changes": BELOW_OUTPUT + OUTPUT[:2],
+    LIB + "/client": BELOW_PLUGIN_HOST + [PLUGIN_HOST] + OUTPUT,
+    LIB + "/problems": BELOW_PLUGIN_HOST + [PLUGIN_HOST] + OUTPUT,
+    LIB + "/probes": FOUNDATION + [ABI, "core/io"],
+    LIB: ADMIN,  # its other subfolders form one layer
+    SITE_FILE: FOUNDATION + OUTPUT + [ABI, "core/conf", "core/state/membership/feature_hold.h"],
+    "modules/sites": CLI + ["ngx_hivemind/protocol"],
+    **{layer: CLI + LINKED_COMMANDS[:i] for i, layer in enumerate(LINKED_COMMANDS)},
+    "modules/roles/control": CLI + ["modules/commands/services/commands.h", "modules/modules.h", "modules/sites"],
     "modules/roles/host": FOUNDATION + [ABI, "core/private_api", "core/conf", IO[0], "modules/modules.h", MODULE_LOADER,
                                         "core/io/os/interface_addresses.h", "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],
-    "modules/roles/host/health_checks/run_checks.c": BELOW_CLI + [CLI, "modules/roles/host/health_checks/check_run.h"],
+    "modules/roles/host/health_checks/run_checks.c": CLI + ["modules/roles/host/health_checks/check_run.h"],
     "modules/roles/http/server": HTTP_ROLE_BELOW,
     **{"modules/roles/http" + f: HTTP_ROLE_BELOW + ["modules/roles/http/server"] for f in ("/routes", "")},
-    "modules/roles/names": [ABI, "core/name_registry", CLI, "modules/modules.h"],
+    "modules/roles/names": [ABI, "core/name_registry", PLUGIN_HOST, LIB + "/output", "modules/commands/services/commands.h",
+                            "modules/commands/logs/log.h", "modules/modules.h"],
     "modules/roles/store": [ABI],
-    "modules/extensions/consul": FOUNDATION + IO + [ABI, "core/conf", "core/state", OUTPUT, "modules/roles/http",
-                                                    "core/private_api/boot_calls.h"],
-    "modules/extensions/containers": FOUNDATION + [ABI, "core/io", CLI, "modules/roles/host"],
-    **{"modules/commands/" + name: ADMIN for name in ("lib", "doctor", "dns_admin", "nginx")},
+    "modules/extensions/consul": FOUNDATION + IO + OUTPUT + [ABI, "core/conf", "core/state", "modules/roles/http",
+                                                             "core/private_api/boot_calls.h"],
+    "modules/extensions/containers": FOUNDATION + [ABI, "core/io", PLUGIN_HOST, LIB + "/output", "modules/roles/host"],
+    **{"modules/commands/" + name: ADMIN + LINKED_COMMANDS for name in ("doctor", "dns_admin", "nginx")},
     "modules/commands/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "core/sites/site_messages.h",
                                               "ngx_hivemind/protocol/local_config.h", "ngx_hivemind/protocol/requests.h",
                                               "core/private_api/restore_calls.h", "core/sites/restore_scopes.h",
                                               "modules/commands/nginx/certificate_problems.h"],
-    "modules/commands/setup": ADMIN + RESTORE,
-    "modules/static_binary": [ABI, CLI, "modules"],
+    "modules/commands/setup": ADMIN + LINKED_COMMANDS + RESTORE,
+    "modules/program": CLI + LINKED_COMMANDS,
+    "modules/program/static": [ABI, MODULE_LOADER, "modules"],
     "docs/examples": [],  # only public headers, as in third-party code: <hivemind/module.h>, <hivemind/log.h>
     "tests": ["core", "modules", "dns_processor", "ngx_hivemind"],
 } | {layer: DNS_BELOW + DNS_PLUGIN_ROWS + DNS[:i] for i, layer in enumerate(DNS)}
 LAYERS[DNS_ADAPTER] = LAYERS["dns_processor/role"] + ["dns_processor/role"]
 LAYERS["dns_processor/role"] += [DNS_ADAPTER]
 
+# Only what implements the installed headers, or what every node needs, may raise this limit. A command belongs in modules/.
+CORE_LINES_MAX = 108000
 # Only what every DNS server needs may raise this limit. An optional feature belongs in modules/dns/.
 DNS_SERVER_LINES_MAX = 29550
 ADAPTER_README_LINES_MAX = 60
@@ -143,7 +163,7 @@ ENGINE_FOLDERS = ["core/gossip", "core/push"]
 ENGINE_COMMON = ["core/gossip/rings.h"]
 
 # Banned calls: (name of the group, checked folders, exempt files, functions).
-PURE = CORE + ["core/name_registry", OUTPUT]
+PURE = CORE + ["core/name_registry"] + OUTPUT
 BANNED = [
     ("clock", PURE, [], "time clock clock_gettime gettimeofday timespec_get nanosleep sleep usleep"),
     ("network", PURE, [], "socket bind listen accept accept4 connect send sendto sendmsg sendmmsg"
@@ -212,13 +232,12 @@ PLUGIN_WORD_EXCEPTIONS = {
     ("core/node core/node/queries", "nginx"): "the node in nginx holds the catalog without a quorum, and is installed by a package, not as a role",
     ("core/node/member*", "nginx"): "the advice after a refused join depends on which of the machine's two keys was refused",
     ("core/node/runtime", "store"): "a node orders its writes to the store even if it does not load the module",
-    ("core/programs/hivemind/output", "nginx"): "a failed machine and its node NAME-nginx are reported as one failure",
-    ("core/programs/hivemind*", "nginx"): "commands distinguish a machine's two nodes, and `announce` explains virtual hosts",
+    ("core/plugin_host*", "nginx"): "commands distinguish the two nodes of a machine",
     ("core/io/control_socket core/io/disk", "nginx"): "the node in nginx is recognized by the name of its process",
     ("core/state*", "nginx"): "an authorization record has a second key for the machine's nginx, whose name ends in -nginx",
     ("core/include/hivemind", "vip"): "the interface label of floating addresses, which operators see in `ip address`",
     ("core/wire core/crypto", "nginx"): "the messages and the offline token carry that second key",
-    ("core/service", "nginx"): "the errors about name lists and splits explain their effect on nginx",
+    ("core/service core/sites", "nginx"): "the errors about name lists, splits and sites explain their effect on nginx",
 }
 PLUGIN_WORD_EXCEPTIONS_MAX = 12
 
@@ -247,6 +266,7 @@ README_OPTIONAL_HEADINGS = ["Commands", "Metrics"]
 
 FUNCTION_LINES_MAX = 100  # aim at 70
 FILE_LINES_MAX = 900      # aim at 400
+FOLDER_FILES_MAX = 50     # in the product, without subfolders
 UNFINISHED = re.compile(r"\b(TO" r"DO|FIX" r"ME|XX" r"X)\b")
 BRITISH_SPELLING = re.compile(r"(?<!<linux/)neighbo" r"ur", re.I)  # except in the name of a kernel header
 PRIVATE_PATH = re.compile(r"(?<![\w.$}~/-])/(work|home)/\w")
@@ -295,6 +315,10 @@ def is_under(path, folder):
     return folder in ("", path) or path.startswith(folder + "/")
 
 
+def count_lines(tree, folder):
+    return sum(text.count("\n") for path, text in tree.text.items() if is_under(path, folder))
+
+
 def is_test(path):
     """Returns True for the files of tests/, and of the folders tests/ below modules/."""
     return bool(re.match(r"(modules/(\w+/)+)?tests/", path))
@@ -329,8 +353,8 @@ def layers(tree):
 
 def rank_of(path, modules):
     """Returns the position of a product file in the order: core, its programs, adapters, the libraries of the modules,
-    modules as listed, DNS plugins, the static program."""
-    order = [f"(?!{PROGRAMS}/)core", PROGRAMS, "dns_processor", "ngx_hivemind", "modules/sites", "modules/commands/lib", r"modules/modules\.h",
+    the linked commands, modules as listed, DNS plugins, the program."""
+    order = [f"(?!{PROGRAMS}/)core", PROGRAMS, "dns_processor", "ngx_hivemind", LIB, "modules/sites", *LINKED_COMMANDS, r"modules/modules\.h",
              *(rf"modules/(?!dns/)\w+/{name}" for name in modules), "modules/dns"]
     return next((rank for rank, folder in enumerate(order) if re.match(folder + "(/|$)", path)), len(order))
 
@@ -349,19 +373,19 @@ def upward_includes(tree):
 def adapters(tree):
     """Unlike the rule for layers, this rule also covers tables (*.def), generated headers and the adapters' build files."""
     builds = read_build_files(tree)
-    libraries = {name for folder, text in builds.items() if is_under(folder, PROGRAMS)
+    libraries = {name: folder for folder, text in builds.items() if folder.startswith((PLUGIN_HOST, PROGRAMS, LIB, "modules/sites"))
                  for name in re.findall(r"^ *(\w+) = (?:\w+_library|declare_dependency)\(", text, re.M)}
     for path, text in tree.text.items():
         if not path.startswith(ADAPTERS):
             continue
         if path.endswith((".c", ".h", ".def")):
             for include in INCLUDE.findall(text):
-                if include.startswith(("modules/", PROGRAMS + "/")) and include != DNS_PLUGIN_LIST:
+                if include.startswith((PLUGIN_HOST, PROGRAMS, "modules/")) and include != DNS_PLUGIN_LIST:
                     yield f"{path}: an adapter may not include {include}; move the shared code to the adapter or the core"
         elif path.endswith("/meson.build"):
             variables = re.findall(r"\b\w+\b(?!:)", re.sub(r"'[^'\n]*'", "", builds[os.path.dirname(path)]))
-            for name in sorted(libraries.intersection(variables)):
-                yield f"{path}: an adapter may not link {name}, which belongs to {PROGRAMS}"
+            for name in sorted(libraries.keys() & variables):
+                yield f"{path}: an adapter may not link {name}, which belongs to {libraries[name]}"
 
 
 def read_build_files(tree):
@@ -391,7 +415,7 @@ def build_files(tree):
 
 def admin_hooks(tree):
     """The doctor and the setup call only their own checks and steps by name. Other modules export hm_admin."""
-    runners = ("modules/commands/doctor/", "modules/commands/setup/", "modules/commands/lib/diagnosis/", "modules/commands/lib/installer/")
+    runners = ("modules/commands/doctor/", "modules/commands/setup/", LIB + "/diagnosis/", LIB + "/installer/")
     names = set(re.findall(r"\w+", " ".join(tree.code[path] for path in tree.c if path.startswith(runners))))
     for path in tree.c:
         if not path.startswith(runners) and not is_test(path):
@@ -511,7 +535,7 @@ def banned(group):
 
     def rule(tree):
         for path in tree.c:
-            if path not in exceptions and any(is_under(path, f) for f in folders):
+            if path not in exceptions and any(is_under("tests" if is_test(path) else path, f) for f in folders):
                 for at, name in calls_in(tree.code[path], names.split()):
                     yield f"{path}:{line_of(tree.code[path], at)}: {name}() is banned here"
 
@@ -712,7 +736,7 @@ def dns_layout(tree):
             yield f"modules/dns/{name}: not listed in modules/dns/meson.build"
         if not any(path.startswith(f"modules/dns/{name}/tests/") for path in tree.text):
             yield f"modules/dns/{name}: has no tests"
-    lines = sum(text.count("\n") for path, text in tree.text.items() if is_under(path, "dns_processor"))
+    lines = count_lines(tree, "dns_processor")
     if lines > DNS_SERVER_LINES_MAX:
         yield f"dns_processor: {lines} lines, and the limit is {DNS_SERVER_LINES_MAX}; move a feature to modules/dns/"
     readme = tree.text.get(f"{DNS_ADAPTER}/README.md", "")
@@ -806,6 +830,19 @@ def long_files(tree):
                 yield f"{path}: {text.count(chr(10))} lines"
 
 
+def large_folders(tree):
+    product = [path for path in tree.text if path.startswith(("core/", "modules/", *ADAPTERS)) and not is_test(path)]
+    for folder, count in collections.Counter(map(os.path.dirname, product)).items():
+        if count > FOLDER_FILES_MAX:
+            yield f"{folder}: {count} files; divide the folder by subject"
+
+
+def core_size(tree):
+    lines = count_lines(tree, "core")
+    if lines > CORE_LINES_MAX:
+        yield f"core: {lines} lines, and the limit is {CORE_LINES_MAX}; move a feature to modules/"
+
+
 def run(tree, command):
     done = subprocess.run(command, cwd=tree.root, capture_output=True, text=True, check=False)
     return [line for line in done.stderr.split("\n") if line] or \
@@ -869,6 +906,8 @@ RULES = [
     ("private-state", "a subsystem's struct is private to the subsystem", private_state),
     ("numbers", "constants are defined in the file that uses them", numbers),
     ("files", f"files of at most {FILE_LINES_MAX} lines", long_files),
+    ("folders", f"folders of at most {FOLDER_FILES_MAX} files in the product", large_folders),
+    ("core-size", f"a core of at most {CORE_LINES_MAX} lines", core_size),
     ("format", "clang-format changes nothing", formatting),
     ("shell", "shell scripts parse", shell),
 ]

@@ -66,9 +66,13 @@ END
     printf 'hm_doctor_run check_good;\n' >"$tree/modules/commands/doctor/doctor.h"
     printf '#include <ngx_core.h>\n' | tee "$tree/ngx_hivemind/process/configuration.h" "$tree"/ngx_hivemind/http/{request/outcome.h,site_steps/login.h} >"$tree/ngx_hivemind/http/variables.h"
     touch "$tree/ngx_hivemind/routing/load_balancer.h" "$tree"/modules/roles/http/{settings.h,routes/route_table.h}
-    mkdir -p "$tree"/core/programs/hivemind "$tree"/modules/roles/control
-    touch "$tree/core/programs/hivemind/program.h" "$tree/modules/roles/control/commands.h"
-    printf 'output = declare_dependency()\n' >"$tree/modules/program/meson.build"
+    mkdir -p "$tree"/core/{sites,io/machine,plugin_host/command_line} "$tree"/modules/{lib/client,lib/output,commands/node,roles/control}
+    touch "$tree"/core/{sites/site_keys.h,io/machine/program.h,plugin_host/command_line/cli.h}
+    touch "$tree"/modules/{lib/client/reviews.h,lib/output/show.h,commands/node/run.h,roles/control/commands.h}
+    printf 'output = declare_dependency()\n' >"$tree/modules/lib/output/meson.build"
+    printf "static_library('node', 'run.c')\n" >"$tree/modules/commands/node/meson.build"
+    mkdir -p "$tree"/core/service/tags "$tree"/modules/roles/good/full
+    touch "$tree"/core/service/availability.h "$tree"/modules/roles/good/full/{1..50}.txt "$tree"/modules/roles/good/tests/{1..51}.txt
     printf "custom_target('output', output: 'build.h')\n" >"$tree/ngx_hivemind/meson.build"
     printf '#include "modules/dns/enabled_plugins.def"\n' >"$tree/dns_processor/rows.def"
     printf '# The adapter\n' >"$tree/ngx_hivemind/README.md"
@@ -106,14 +110,22 @@ planted layers core/conf/up.c '#include "core/wire/high.h"\n'
 planted layers core/wire/beside.c '#include "high.h"\n'
 planted layers core/unknown/file.c 'int x;\n'
 planted layers modules/roles/good/up.c '#include "ngx_hivemind/process/configuration.h"\n'
-planted layers modules/commands/lib/new/up.c '#include "modules/commands/doctor/doctor.h"\n'
+planted layers modules/lib/new/up.c '#include "modules/commands/doctor/doctor.h"\n'
 planted layers modules/commands/nginx/beside.c '#include "modules/commands/doctor/doctor.h"\n'
 planted layers ngx_hivemind/routing/up.c '#include "ngx_hivemind/process/configuration.h"\n'
 planted layers core/state/view/up.c '#include "core/state/exception.h"\n'
-planted layers core/node/up.c '#include "core/programs/hivemind/program.h"\n'
-planted layers core/role_support/up.c '#include "core/programs/hivemind/program.h"\n'
-planted layers core/programs/hivemind/output/up.c '#include "core/programs/hivemind/program.h"\n'
-planted layers core/programs/lite/beside.c '#include "core/programs/hivemind/program.h"\n'
+planted layers core/service/tags/up.c '#include "core/service/availability.h"\n'
+planted layers core/service/up.c '#include "core/sites/site_keys.h"\n'
+planted layers core/node/up.c '#include "core/plugin_host/command_line/cli.h"\n'
+planted layers core/role_support/up.c '#include "core/plugin_host/command_line/cli.h"\n'
+planted layers core/io/daemon/up.c '#include "core/io/machine/program.h"\n'
+planted layers core/plugin_host/output/up.c '#include "core/plugin_host/command_line/cli.h"\n'
+planted layers core/plugin_host/command_line/up.c '#include "modules/lib/output/show.h"\n'
+planted layers core/programs/lite/beside.c '#include "core/plugin_host/command_line/cli.h"\n'
+planted layers modules/lib/output/up.c '#include "modules/lib/client/reviews.h"\n'
+planted layers modules/lib/installer/up.c '#include "modules/commands/node/run.h"\n'
+planted layers modules/commands/services/up.c '#include "modules/commands/node/run.h"\n'
+planted layers modules/commands/node/up.c '#include "modules/commands/doctor/doctor.h"\n'
 planted layers dns_processor/protocol/up.c '#include "dns_processor/records/ldns_records.h"\n'
 planted layers ngx_hivemind/protocol/up.c '#include "ngx_hivemind/process/configuration.h"\n'
 planted layers ngx_hivemind/process/up.c '#include "ngx_hivemind/http/request/outcome.h"\nngx_int_t x;\n'
@@ -126,7 +138,7 @@ planted layers modules/roles/http/routes/up.c '#include "modules/roles/http/sett
 planted layers modules/sites/up.c '#include "modules/roles/control/commands.h"\n'
 planted adapters dns_processor/rows.def '#include "modules/dns/low/low.h"\n'
 planted adapters dns_processor/server/generated.c '#include "modules/module_list.h"\n'
-planted adapters dns_processor/rows.def '#include "core/programs/hivemind/program.h"\n'
+planted adapters dns_processor/rows.def '#include "core/plugin_host/command_line/cli.h"\n'
 planted adapters ngx_hivemind/meson.build "shared_module('ngx', dependencies: [output])\n"
 planted upward modules/roles/good/up.c '#include "modules/commands/doctor/doctor.h"\n'
 planted build-files core/wire/meson.build "files('../base/low.c')\n"
@@ -171,7 +183,7 @@ planted spelling core/wire/peers.c "int hm_neighbo""ur_count;\n"
 planted dialect docs/page.md 'The node is lost for\ngood.\n'
 planted dialect README.md 'Start the node anew.\n'
 planted dialect core/wire/text.c 'char *text = "the node is away";\n'
-planted dialect core/programs/hivemind/output/texts.def 'TEXT("the node is "\n     "away")\n'
+planted dialect modules/lib/output/texts.def 'TEXT("the node is "\n     "away")\n'
 planted plugin-words core/wire/scope.c 'int hm_vip_count;\n'
 planted plugin-words core/wire/limits.h 'enum { HM_DCS_MAX };\n'
 planted plugin-words core/wire/text.c 'char *text = "line\\nDocker";\n'
@@ -199,6 +211,8 @@ planted private-state core/node/clock.h 'struct hm_clock {\n    int now;\n};\n'
 planted private-state core/node/other.c '#include "core/node/timer_internal.h"\n'
 planted numbers core/base/low.h '#define HM_MODE 1\n'
 planted files core/base/long.c "$(printf 'int x;\\n%.0s' {1..901})"
+planted folders modules/roles/good/full/51.txt 'One file too many.\n'
+planted core-size core/large.txt "$(printf 'x\\n%.0s' {1..150000})"
 clean
 if ! "$here/tidy.sh" "$tree" | grep '^skip format'; then planted format core/base/format.c 'int  x ;\n'; fi
 planted shell run.sh 'if true; then\n'
