@@ -1,8 +1,6 @@
 """Tests the commands that the product's messages suggest, in the source code, because many need a rare failure."""
 
 import re
-import runpy
-import types
 
 import pytest
 
@@ -10,7 +8,9 @@ from paths import ROOT
 
 pytestmark = pytest.mark.quick
 
-tidy = types.SimpleNamespace(**runpy.run_path(str(ROOT / "tests/tidy.py")))
+with pytest.MonkeyPatch.context() as patch:
+    patch.syspath_prepend(ROOT / "tests")
+    import tidy
 
 # A command that destroys something, where a shell would begin a command.
 DESTRUCTIVE_COMMAND = re.compile(r"""(?:^|\s\s|[;&#:`]\s?)(?:rm\s|kill\s%d$|scp\s|apt\spurge|apt-get\sclean|dnf\sclean|journalctl.*--vacuum
