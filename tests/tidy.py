@@ -123,7 +123,7 @@ FOREIGN_PHRASES = {
     "HTTP headers": ["Content-Type: ", "CDN-Loop: "],
     "the name of a configuration source in the HTTP API": ["the body"],
     "Hivemind's stored formats, which never change": ["# Written by `", "format %u, written by hivemind ", "log time",
-                                                      "told id=lost-in-restore"],
+                                                      "told id=lost-in-restore", " asks the authority "],
 }
 
 README_HEADINGS = ["Description", "Configuration", "Commands", "Metrics", "Examples"]

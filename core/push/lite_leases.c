@@ -6,7 +6,6 @@
 #include "core/push/lite_keepalive.h"
 #include "core/push/lite_ranking.h"
 #include "core/service/host_config.h"
-#include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>
 
@@ -427,7 +426,7 @@ static void refuse_second(struct hm_lite_leases *leases, const struct hm_peer *s
     char reason[256];
     snprintf(reason, sizeof reason,
              "name %s is in use by another hivemind-lite with the same identity at %s; if this "
-             "client moved from there, wait; otherwise use a different " HM_PHRASE_NAME_OPTION
+             "client moved from there, wait; otherwise use a different --name"
              ", or pass every --service to one process",
              name->text, HM_ADDR_TEXT(first));
     notify_client(leases, &second->id, &second->addr,

@@ -42,6 +42,12 @@ static unsigned parse_names(struct hm_bytes list)
     return conditions;
 }
 
+bool hm_status_field_is_code(struct hm_bytes key)
+{
+    return hm_text_is(key, HM_NODE_CONDITIONS_FIELD) ||
+           hm_bytes_has_prefix(key, hm_bytes_of_text(HM_CODE_FIELD_PREFIX));
+}
+
 struct hm_bytes hm_status_field(const struct hm_status_reply *reply, const char *key)
 {
     const struct hm_pair *field =

@@ -7,6 +7,19 @@
  * programs, so human-readable output omits it. */
 #define HM_NODE_CONDITIONS_FIELD "conditions"
 
+/* The prefix of further fields that only programs read. */
+#define HM_CODE_FIELD_PREFIX "codes."
+/* The instances whose undrain waits for a health check, separated by spaces. For the syntax of an
+ * instance, see hm_instance_key_print. */
+#define HM_PENDING_UNDRAINS_FIELD HM_CODE_FIELD_PREFIX "pending_undrains"
+/* The key of the field that describes the first zone whose settings, or whose zone file, differ
+ * from the committed version. `hivemind dns commit` resolves both differences. */
+#define HM_UNCOMMITTED_ZONE_FIELD HM_CODE_FIELD_PREFIX "uncommitted_zone"
+#define HM_UNCOMMITTED_FILE_FIELD HM_CODE_FIELD_PREFIX "uncommitted_file"
+
+/* The field PREFIX ZONE has the time at which the zone's previous key will be removed. */
+#define HM_KEY_REMOVAL_FIELD_PREFIX "dns.key-removal."
+
 /* The leader's status has a field PREFIX NAME with the address of each node that a restored backup
  * lacks, and the second field if it omits some of these nodes. */
 #define HM_UNADMITTED_FIELD_PREFIX  "control.unadmitted."
@@ -38,5 +51,7 @@ void hm_node_conditions_print(unsigned conditions, struct hm_buf *out);
 /* Returns the conditions that a node reports, and 0 for a zeroed reply. Ignores unknown names. */
 unsigned hm_node_conditions_read(const struct hm_status_reply *reply);
 
+/* Returns true if only programs read the field, so that human-readable output omits it. */
+[[nodiscard]] bool hm_status_field_is_code(struct hm_bytes key);
 /* Returns the value of a status field, or an empty value if the reply lacks the field. */
 struct hm_bytes hm_status_field(const struct hm_status_reply *reply, const char *key);

@@ -3,6 +3,7 @@
 #include "dns_processor/adapter/catalog_sync.h"
 
 #include "core/service/traffic_split.h"
+#include "core/wire/node_conditions.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/adapter/consul_names.h"
 #include "dns_processor/adapter/role_records.h"
@@ -14,6 +15,7 @@
 
 #define COMPLETE_CHECK_MS     200  /* interval of checks until the catalog is complete */
 #define EMPTY_CATALOG_WAIT_MS 1000 /* an empty catalog is trusted after this time */
+#define ZONE_FIELD_PREFIX     "dns.zone."
 
 /* A new map under construction. Once filled, it replaces the active map. */
 struct map_rebuild {
@@ -420,9 +422,9 @@ static void tick_catalog_sync(struct hm_dns *dns, hm_ms now)
 
 static void report_zone_status(struct hm_module_ctx *ctx, const struct hm_dns_configured_zone *zone)
 {
-    char key[HM_DNS_NAME_TEXT_BYTES + sizeof "dns.zone."];
+    char key[HM_DNS_NAME_TEXT_BYTES + sizeof ZONE_FIELD_PREFIX];
     HM_LOCAL(hm_buf, text);
-    snprintf(key, sizeof key, "dns.zone.%s", zone->name);
+    snprintf(key, sizeof key, ZONE_FIELD_PREFIX "%s", zone->name);
     hm_dns_zones_describe(zone, hm_module_records(ctx), &text);
     hm_module_status_field(ctx, key, "%.*s", HM_TEXT(text));
 }
@@ -475,6 +477,12 @@ static void report_status_fields(struct hm_dns *dns)
     }
     hm_module_status_field(dns->ctx, "dns.serial", "%u", dns->serial);
     hm_module_status_field(dns->ctx, "dns.names", "%zu", hm_dns_map_name_count(dns->map));
+    const struct hm_dns_configured_zone *uncommitted =
+        HM_FIND(dns->zones.items, dns->zones.count, zone, zone->agreement == HM_DNS_ZONE_DIFFERS);
+    if (uncommitted) {
+        hm_module_status_field(dns->ctx, HM_UNCOMMITTED_ZONE_FIELD, ZONE_FIELD_PREFIX "%s",
+                               uncommitted->name);
+    }
     size_t quiet = 0;
     for (size_t i = 0; i < dns->zones.count; i++) {
         if (hm_dns_zone_is_quiet(&dns->zones, &dns->zones.items[i])) {

@@ -1,6 +1,5 @@
 #include "dns_processor/commands/record_batch.h"
 
-#include "core/wire/legacy_phrases.h"
 #include "dns_processor/records/occluded.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/records/zone_content.h"
@@ -175,10 +174,11 @@ void hm_dns_batch_print_shadowed(struct hm_dns_batch *batch, bool json)
             hm_cli_json_text(batch->cli, NULL, line.data, line.size);
         }
     }
-    if (hm_phrase_reports_generated_name(hm_buf_view(&batch->hidden))) {
-        hm_cli_print(batch->cli,
-                     "To give static records precedence over the cluster's records, set "
-                     "`sources: [records, cluster]` in the zone's configuration.");
+    if (batch->hidden.size) {
+        hm_cli_print(
+            batch->cli,
+            "If the cluster's records hide static records that should take precedence, set "
+            "`sources: [records, cluster]` in the zone's configuration.");
     }
 }
 

@@ -3,8 +3,8 @@
 #include "core/base/utf8.h"
 #include "core/io/os/text_file.h"
 #include "core/sites/certificate_zones.h"
-#include "core/wire/legacy_phrases.h"
 #include "ngx_hivemind/https/issuer_record.h"
+#include "ngx_hivemind/https/order_record.h"
 #include "ngx_hivemind/https/private_ca.h"
 #include "ngx_hivemind/https/site_names.h"
 #include "ngx_hivemind/protocol/requests.h"
@@ -124,7 +124,7 @@ uint64_t hm_orders_next_renewal_check(uint64_t from_ms, uint64_t until_ms)
 
 bool hm_orders_is_running(const struct hm_module_record *record)
 {
-    return record && hm_phrase_reports_running_order(record->value);
+    return record && hm_order_record_is_running(record->value);
 }
 
 /* Returns the time of the site's next order, or 0 for immediately. */
@@ -823,8 +823,8 @@ static void claim_order(struct hm_https *https, struct hm_acme_order *order)
         hm_ms next = hm_max(next_try(order, order->count - 1), hm_wall_ms() + ORDER_MS);
         order->was_cut = hm_orders_is_running(record);
         order->write =
-            write_order(https, order, NULL, "%llu %u %s" HM_PHRASE_ORDER_RUNNING,
-                        (unsigned long long)next, order->count, hm_module_name(https->ctx)->text);
+            write_order(https, order, NULL, "%llu %u %s" HM_ORDER_RUNNING, (unsigned long long)next,
+                        order->count, hm_module_name(https->ctx)->text);
     }
 }
 

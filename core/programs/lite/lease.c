@@ -1,7 +1,6 @@
 #include "core/programs/lite/lease.h"
 
 #include "core/service/host_config.h"
-#include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -278,11 +277,7 @@ static enum lite_lease_event handle_refusal(struct lite_lease *lease, hm_ms now,
                                  ? reply->reason
                                  : hm_bytes_of_text(hm_status_text((enum hm_status)reply->status));
     (void)note_reason(lease, reason);
-    if (reply->status == HM_NAME_TAKEN && !hm_phrase_advises_on_name(lease->reason)) {
-        size_t size = strlen(lease->reason);
-        snprintf(lease->reason + size, sizeof lease->reason - size,
-                 "; if another device uses this name, choose a different --name");
-    } else if (reply->status == HM_DENIED) {
+    if (reply->status == HM_DENIED) {
         size_t size = strlen(lease->reason);
         struct hm_lite_key key =
             hm_lite_key_of((struct hm_bytes){lease->key.public_key, HM_PUBLIC_KEY_BYTES});

@@ -212,7 +212,8 @@ static bool refuses_lite(const struct hm_view *view, const struct hm_name *name,
     struct hm_name machine;
     if (hm_authorization_of_name(view, name, &arena, &authorization) ||
         hm_authorization_is_nginx_name(name, &machine)) {
-        hm_state_refuse(out, HM_NAME_TAKEN, "name %s is reserved for a node", name->text);
+        hm_state_refuse(out, HM_NAME_TAKEN,
+                        "name %s is reserved for a node; choose a different --name", name->text);
         return true;
     }
     bool is_authorized =

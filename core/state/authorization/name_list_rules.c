@@ -5,7 +5,6 @@
 #include "core/state/authorization/authorization_rules.h"
 #include "core/state/authorization/join_token_rules.h"
 #include "core/state/state_internal.h"
-#include "core/wire/legacy_phrases.h"
 
 #include <hivemind/sites.h>
 
@@ -23,8 +22,7 @@ bool hm_state_refuses_names(const struct hm_state *state, struct hm_announcer ho
     /* DNS serves HOST.ZONE like a service, so a name that no operator has chosen must match. */
     if (list.holder.size == 0 && !hm_names_match_label(list.names, host.name)) {
         hm_buf_printf(&why,
-                      "name %s is not in the name list of all lite clients; choose "
-                      "another " HM_PHRASE_NAME_OPTION,
+                      "name %s is not in the name list of all lite clients; choose another --name",
                       host.name->text);
     } else if (!(config && hm_name_list_forbids_config(&list, *config, &why)) &&
                !hm_name_list_forbids_claims(&list, claims, count, &why)) {

@@ -54,14 +54,14 @@ static bool is_taken(const struct hm_state *state, const struct hm_lite *request
     struct hm_host_state other;
     if (holder) {
         hm_state_refuse(out, HM_NAME_TAKEN,
-                        "name %s is in use by the member at %s; the name is released when that "
-                        "member leaves or fails",
+                        "name %s is in use by the member at %s; choose a different --name, or "
+                        "wait until that member leaves or fails",
                         requester->name.text, HM_ADDR_TEXT(&holder->addr));
     } else if (have_known && (!hm_id_equal(&known->id, &requester->id) ||
                               !hm_lite_key_equal(&known->key, &requester->key))) {
         hm_state_refuse(out, HM_NAME_TAKEN,
-                        "name %s is in use by the lite client at %s; the name is released when "
-                        "that client withdraws or is unresponsive for %u s",
+                        "name %s is in use by the lite client at %s; choose a different --name, "
+                        "or wait until that client withdraws or is unresponsive for %u s",
                         requester->name.text, HM_ADDR_TEXT(&known->addr), known->lease_ms / 1000);
     } else if (hm_members_find(&state->view.members, &requester->id) ||
                (!have_known && hm_view_host(&state->view, &requester->id, &arena, &other))) {

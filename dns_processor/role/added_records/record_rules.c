@@ -1,6 +1,5 @@
 #include "dns_processor/role/added_records/record_rules.h"
 
-#include "core/wire/legacy_phrases.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/adapter/role_records.h"
 #include "dns_processor/records/occluded.h"
@@ -217,9 +216,10 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
     }
     bool is_generated_type = (is_address && has_addresses) || (type == HM_DNS_SRV && has_srv);
     if (holder && (is_alone || is_generated_type)) {
-        hm_buf_printf(
-            &change->why, "%s is a %s" HM_PHRASE_GENERATED_NAME "its %s records: use another name",
-            change->text, holder, has_addresses && type != HM_DNS_SRV ? "address" : "SRV");
+        hm_buf_printf(&change->why,
+                      "%s is a %s of the cluster, which generates its %s records: use another name",
+                      change->text, holder,
+                      has_addresses && type != HM_DNS_SRV ? "address" : "SRV");
         return HM_DENIED;
     }
     char within[HM_DNS_NAME_TEXT_BYTES];

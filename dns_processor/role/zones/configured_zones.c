@@ -1,7 +1,6 @@
 #include "dns_processor/role/zones/configured_zones.h"
 
 #include "core/base/memory.h"
-#include "core/wire/legacy_phrases.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_timers.h"
@@ -792,9 +791,9 @@ void hm_dns_zones_describe(const struct hm_dns_configured_zone *zone,
         } else {
             hm_buf_append_text(out, "): update the configuration to match");
         }
-        hm_buf_printf(
-            out, "; to apply this node's configuration instead, run " HM_PHRASE_COMMIT_ZONE "%s`",
-            zone->name);
+        hm_buf_printf(out,
+                      "; to apply this node's configuration instead, run `hivemind dns commit %s`",
+                      zone->name);
         break;
     case HM_DNS_ZONE_UNSOUND:
         hm_buf_printf(out,

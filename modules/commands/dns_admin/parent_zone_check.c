@@ -2,7 +2,7 @@
  * external DNS server, which may be unreachable. */
 #include "modules/commands/dns_admin/admin.h"
 
-#include "core/wire/legacy_phrases.h"
+#include "core/wire/node_conditions.h"
 #include "modules/lib/installed_software/dns_probe.h"
 #include "modules/lib/installed_software/known_resolvers.h"
 
@@ -89,11 +89,13 @@ static void fix_record(struct hm_doctor *doctor, const char *zone, struct hm_byt
     hm_doctor_fix_composed(doctor, "# %s. IN DS %.*s", zone, HM_TEXT(wanted));
 }
 
-/* `before` ends with a time if the zone's old key will be removed automatically. */
+/* `before` is the DS record of the zone's old key, or empty. */
 static void check_records(struct hm_doctor *doctor, const char *zone, struct hm_bytes wanted,
                           const char *before, const struct parent *parent)
 {
-    const char *until = hm_phrase_find_key_removal_time(before);
+    HM_LOCAL(hm_buf, key);
+    hm_buf_printf(&key, HM_KEY_REMOVAL_FIELD_PREFIX "%s", zone);
+    const char *until = hm_doctor_status_field(doctor, hm_buf_text(&key));
     if (parent->count == 0) {
         hm_doctor_note(
             doctor,

@@ -4,9 +4,9 @@
 
 #include "core/io/os/text_file.h"
 #include "core/state/view/members.h"
-#include "core/wire/legacy_phrases.h"
 #include "core/wire/member_states.h"
 #include "core/wire/message.h"
+#include "core/wire/node_conditions.h"
 #include "modules/lib/installed_software/dns_probe.h"
 #include "modules/lib/installed_software/known_resolvers.h"
 
@@ -258,6 +258,16 @@ static void probe_servers(struct hm_doctor *doctor)
     }
 }
 
+/* The value of `code_field` is the key of the field that describes the difference. */
+static void note_uncommitted(struct hm_doctor *doctor, const char *code_field)
+{
+    const char *key = hm_doctor_status_field(doctor, code_field);
+    const char *difference = key ? hm_doctor_status_field(doctor, key) : nullptr;
+    if (difference) {
+        hm_doctor_note(doctor, "%s: %s", key, difference);
+    }
+}
+
 void hm_check_zones(struct hm_doctor *doctor)
 {
     json_auto_t *zones = hm_doctor_query_role(doctor, "dns", HM_DNS_REQUEST_MISSING_ZONE);
@@ -277,12 +287,8 @@ void hm_check_zones(struct hm_doctor *doctor)
     }
     probe_servers(doctor);
     /* A node starts with the committed settings, even if its file was changed before the start. */
-    const struct hm_pair *differs =
-        HM_FIND(doctor->status.details, doctor->status.details_count, field,
-                hm_phrase_reports_uncommitted_zone(field->value));
-    if (differs) {
-        hm_doctor_note(doctor, "%.*s: %.*s", HM_TEXT(differs->key), HM_TEXT(differs->value));
-    }
+    note_uncommitted(doctor, HM_UNCOMMITTED_ZONE_FIELD);
+    note_uncommitted(doctor, HM_UNCOMMITTED_FILE_FIELD);
 }
 
 /* ---- transfers ---- */

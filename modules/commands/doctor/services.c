@@ -4,12 +4,13 @@
 
 #include "core/io/os/interface_addresses.h"
 #include "core/service/availability.h"
+#include "core/service/instance_key.h"
 #include "core/service/tags/check_tag.h"
 #include "core/service/tags/files_tag.h"
 #include "core/service/tags/lost_check.h"
 #include "core/service/tags/managed_check.h"
 #include "core/service/tags/relay_tag.h"
-#include "core/wire/legacy_phrases.h"
+#include "core/wire/node_conditions.h"
 #include "modules/lib/installer/request.h"
 #include "modules/lib/problems/problem_query.h"
 
@@ -205,10 +206,16 @@ static void note_drained_instance(struct hm_doctor *doctor, const struct hm_inst
  * knows the difference. */
 static bool is_undrain_pending(struct hm_doctor *doctor, const struct hm_instance_view *instance)
 {
-    const char *pending = hm_doctor_status_field(doctor, HM_PHRASE_UNDRAIN_PENDING);
+    HM_LOCAL(hm_buf, key);
     const struct hm_addr own = hm_tags_address(instance->tags, instance->tags_count);
-    return pending && hm_phrase_lists_instance(pending, instance->service.text, instance->addr.port,
-                                               hm_addr_is_none(&own) ? NULL : HM_IP_TEXT(&own));
+    hm_instance_key_print(&instance->service, &own, instance->addr.port, &key);
+    struct hm_bytes pending = hm_status_field(&doctor->status, HM_PENDING_UNDRAINS_FIELD);
+    while (pending.size) {
+        if (hm_bytes_equal(hm_text_word(&pending), hm_buf_view(&key))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Returns why the host considers the instance unhealthy, or `fallback`. */

@@ -9,7 +9,6 @@
 #include "core/plugin_host/loading/node_conflicts.h"
 #include "core/plugin_host/loading/node_paths.h"
 #include "core/plugin_host/loading/settings_reader.h"
-#include "core/wire/legacy_phrases.h"
 #include "modules/commands/node/commands.h"
 
 #include <errno.h>
@@ -23,6 +22,8 @@
 #include <unistd.h>
 
 #define ANSWER_MS 5000
+/* modules/commands/setup/role.sh searches for this text. */
+#define PHRASE_NEEDS_RESTART "require a restart"
 
 /* Lets the modules check their sections, by creating a node that is never started. */
 static bool modules_accept(const char *file, const struct hm_settings *settings,
@@ -274,7 +275,7 @@ static int print_restarts(const char *file, const struct hm_settings *settings, 
     }
     bool needs_restart = status == HM_OK && keys.size > 0;
     if (needs_restart) {
-        fprintf(stderr, "%s: these changes " HM_PHRASE_NEEDS_RESTART " of the node: %s", file,
+        fprintf(stderr, "%s: these changes " PHRASE_NEEDS_RESTART " of the node: %s", file,
                 hm_buf_text(&keys));
         print_restart(path);
     }

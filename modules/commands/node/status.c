@@ -26,12 +26,12 @@ static void print_fields(const struct hm_status_reply *reply, bool all)
     size_t hidden = 0;
     printf("%.*s\n", HM_TEXT(reply->verdict));
     for (uint32_t i = 0; i < reply->details_count; i++) {
-        if (!hm_text_is(reply->details[i].key, HM_NODE_CONDITIONS_FIELD)) {
+        if (!hm_status_field_is_code(reply->details[i].key)) {
             width = hm_max(reply->details[i].key.size, width);
         }
     }
     HM_EACH(reply->details, reply->details_count, field) {
-        if (hm_text_is(field->key, HM_NODE_CONDITIONS_FIELD)) {
+        if (hm_status_field_is_code(field->key)) {
             continue;
         }
         if (!all && is_counter(field)) {

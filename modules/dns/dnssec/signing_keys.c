@@ -2,7 +2,7 @@
  * rollover_stages.h, which are committed. */
 #include "core/role_support/clock_check.h"
 
-#include "core/wire/legacy_phrases.h"
+#include "core/wire/node_conditions.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/dnssec/p256.h"
 #include "dns_processor/role/subsystems.h"
@@ -704,7 +704,7 @@ static void report_period(struct hm_dns *dns, const char *zone, uint32_t time)
 /* Reports the DS record of the zone's key `i` as a status field. `hivemind doctor` compares it
  * with the parent zone. */
 static void report_ds(struct hm_dns *dns, const char *kind, const char *zone,
-                      const struct hm_dnssec_state *state, uint32_t i, const char *until)
+                      const struct hm_dnssec_state *state, uint32_t i)
 {
     char fact[HM_DNS_NAME_TEXT_BYTES + sizeof "dns.ds-before."];
     char text[HM_DNSSEC_DS_TEXT_BYTES];
@@ -715,7 +715,7 @@ static void report_ds(struct hm_dns *dns, const char *kind, const char *zone,
         hm_dnssec_key_from_public(state->algorithm, state->keys[i], &key);
         hm_dnssec_key_ds(&key, &name, ds);
         snprintf(fact, sizeof fact, "dns.%s.%s", kind, zone);
-        hm_module_status_field(dns->ctx, fact, "%s%s", hm_dnssec_ds_print(ds, text), until);
+        hm_module_status_field(dns->ctx, fact, "%s", hm_dnssec_ds_print(ds, text));
     }
 }
 
@@ -724,15 +724,17 @@ static void report_ds(struct hm_dns *dns, const char *kind, const char *zone,
 static void report_records(struct hm_dns *dns, const char *zone,
                            const struct hm_dnssec_state *state)
 {
-    char until[HM_TIME_TEXT_BYTES + sizeof HM_PHRASE_DS_UNTIL] = "";
     uint32_t active = hm_dnssec_active(state);
-    report_ds(dns, "ds", zone, state, active, "");
-    if (state->stage == HM_DNSSEC_RETIRING) {
-        uint64_t end_s = (uint64_t)state->since + HM_DNSSEC_RETIRE_S;
-        snprintf(until, sizeof until, HM_PHRASE_DS_UNTIL "%s", HM_TIME_TEXT(end_s * 1000));
+    report_ds(dns, "ds", zone, state, active);
+    if (active == 0) {
+        return;
     }
-    if (active > 0) {
-        report_ds(dns, "ds-before", zone, state, active - 1, until);
+    report_ds(dns, "ds-before", zone, state, active - 1);
+    if (state->stage == HM_DNSSEC_RETIRING) {
+        char key[HM_DNS_NAME_TEXT_BYTES + sizeof HM_KEY_REMOVAL_FIELD_PREFIX];
+        uint64_t end_s = (uint64_t)state->since + HM_DNSSEC_RETIRE_S;
+        snprintf(key, sizeof key, HM_KEY_REMOVAL_FIELD_PREFIX "%s", zone);
+        hm_module_status_field(dns->ctx, key, "%s", HM_TIME_TEXT(end_s * 1000));
     }
 }
 

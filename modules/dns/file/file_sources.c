@@ -6,7 +6,7 @@
  * have no effect until then. */
 #include "core/base/hash_index.h"
 #include "core/conf/error_list.h"
-#include "core/wire/legacy_phrases.h"
+#include "core/wire/node_conditions.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/settings/zone_options.h"
@@ -312,13 +312,13 @@ static const char *describe_difference(const struct source *source, char text[DI
     } else if (source->path) {
         snprintf(
             text, DIFFERENCE_BYTES,
-            "differs from the committed zone file: to commit this file, run " HM_PHRASE_COMMIT_ZONE
+            "differs from the committed zone file: to commit this file, run `hivemind dns commit "
             "%s` on this node",
             source->zone);
     } else {
         snprintf(text, DIFFERENCE_BYTES,
                  "another node committed a zone file: add it to `sources` on this node, or delete "
-                 "its records with " HM_PHRASE_COMMIT_ZONE "%s`",
+                 "its records with `hivemind dns commit %s`",
                  source->zone);
     }
     return text;
@@ -573,6 +573,7 @@ static hm_ms check_deadline(const struct hm_dns *dns)
 
 static void report_status(struct hm_dns *dns)
 {
+    bool has_uncommitted = false;
     for (size_t i = 0; i < dns->file_sources->count; i++) {
         const struct source *source = &dns->file_sources->items[i];
         char key[HM_DNS_NAME_TEXT_BYTES + sizeof "dns.file."];
@@ -588,6 +589,10 @@ static void report_status(struct hm_dns *dns)
         if (source->path || (!source->agreed && dns->complete)) {
             hm_module_status_field(dns->ctx, key, "%s%s%s", source->path ? source->path : "",
                                    source->path ? ": " : "", state);
+            if (!source->agreed && !source->broken && !has_uncommitted) {
+                has_uncommitted = true;
+                hm_module_status_field(dns->ctx, HM_UNCOMMITTED_FILE_FIELD, "%s", key);
+            }
         }
     }
 }

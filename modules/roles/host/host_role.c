@@ -2,6 +2,7 @@
 #include "core/private_api/host_calls.h"
 #include "core/private_api/host_services.h"
 #include "core/private_api/notice_calls.h"
+#include "core/service/instance_key.h"
 #include "core/service/name_list.h"
 #include "core/service/rule_tags.h"
 #include "core/service/tags/expiry_tag.h"
@@ -14,6 +15,7 @@
 #include "core/wire/instance_state_requests.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/lost_port_request.h"
+#include "core/wire/node_conditions.h"
 #include "core/wire/service_refusals.h"
 #include "modules/modules.h"
 #include "modules/roles/host/block_ports.h"
@@ -697,6 +699,21 @@ static void report_name_list(const struct hm_host *host)
     }
 }
 
+static void report_pending_undrains(const struct hm_host *host)
+{
+    HM_LOCAL(hm_buf, keys);
+    HM_EACH(host->settings.services.items, host->settings.services.count, item) {
+        const struct hm_host_service *own = *item;
+        if (is_to_pass(own)) {
+            hm_buf_append_text(&keys, keys.size ? " " : "");
+            hm_instance_key_print(&own->service.name, &own->address, own->service.port, &keys);
+        }
+    }
+    if (keys.size) {
+        hm_module_status_field(host->ctx, HM_PENDING_UNDRAINS_FIELD, "%s", hm_buf_text(&keys));
+    }
+}
+
 static void report_status(struct hm_module_ctx *ctx)
 {
     static const struct {
@@ -704,7 +721,7 @@ static void report_status(struct hm_module_ctx *ctx)
         bool (*chosen)(const struct hm_host_service *);
     } lists[] = {
         {"draining services", is_draining},
-        {HM_PHRASE_UNDRAIN_PENDING, is_to_pass},
+        {"undrain pending", is_to_pass},
         {"failing health check", is_failing},
         {"awaiting first check", is_waiting},
     };
@@ -720,6 +737,7 @@ static void report_status(struct hm_module_ctx *ctx)
             hm_module_status_field(ctx, lists[i].status_field, "%s", hm_buf_text(&names));
         }
     }
+    report_pending_undrains(host);
 
     if (host->extension) {
         host->extension->status(host);

@@ -7,7 +7,6 @@
 #include "core/service/site_selection.h"
 #include "core/service/tags/lost_check.h"
 #include "core/service/tags/relay_tag.h"
-#include "core/wire/legacy_phrases.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -133,7 +132,7 @@ void hm_host_service_list(const struct hm_host_service *service, struct hm_buf *
 {
     bool is_own = !hm_addr_is_none(&service->address);
     hm_buf_printf(out, "%s%s:%u%s%s", out->size ? ", " : "", service->service.name.text,
-                  service->service.port, is_own ? HM_PHRASE_INSTANCE_ADDRESS : "",
+                  service->service.port, is_own ? " at " : "",
                   is_own ? HM_IP_TEXT(&service->address) : "");
 }
 

@@ -13,6 +13,8 @@
 #include <unistd.h>
 
 #define TICK_MS 1000u
+/* modules/commands/setup/role.sh searches the status field `unreplicated` for this text. */
+#define PHRASE_DATASET "dataset "
 
 /* ---- jobs and calls ---- */
 
@@ -457,7 +459,8 @@ static void on_status(struct hm_module_ctx *ctx)
             const char *name = dataset->name.text;
             hm_module_status_field(
                 ctx, HM_STATUS_FIELD_UNREPLICATED,
-                "dataset %s is on no other machine that is reachable and fully synchronized. To "
+                PHRASE_DATASET
+                "%s is on no other machine that is reachable and fully synchronized. To "
                 "move the dataset, run `hivemind store add %s NODE`, then `hivemind store remove "
                 "%s %s`. To delete it, run `hivemind store drop %s`",
                 name, name, name, hm_module_name(ctx)->text, name);

@@ -75,10 +75,11 @@ def test_a_lite_client_registers_and_deregisters():
                 assert other.process.wait(20) == 1
                 assert other.logged("name CAM is in use by the lite client at 127.0.0.1:"), \
                     other.log.read_text()
+                assert other.logged("; choose a different --name, or wait"), other.log.read_text()
             with Lite(cluster, "d1", "--join", cluster.join, "--service", "other:1",
                       "--once") as other:
                 assert other.process.wait(20) == 1
-                assert other.logged("name d1 is reserved for a node"), other.log.read_text()
+                assert other.logged("name d1 is reserved for a node; choose a different --name"), other.log.read_text()
             taken = cluster.add("cam", free_ports(1)[0], "host", f"join: [{cluster.join}]\n").start()
             until("a member of that name is refused",
                   lambda: taken.logged("name cam belongs to a lite client"))

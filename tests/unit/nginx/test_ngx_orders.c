@@ -1,4 +1,5 @@
-/* Tests which certificate orders may run concurrently. */
+/* Tests which certificate orders may run concurrently, and the record of a running order. */
+#include "ngx_hivemind/https/order_record.h"
 #include "ngx_hivemind/https/order_slots.h"
 #include "tests/unit/test.h"
 
@@ -69,4 +70,13 @@ TEST(test_a_site_has_one_order)
     assert_int_equal(claim_all(&slots, &http), 1);
     hm_order_slots_note_result(&slots, &http, true);
     assert_false(hm_order_slots_admit(&slots, hm_bytes_of_text("running.example"), &http));
+}
+
+/* Earlier releases have stored this text. If the test fails, restore the text. */
+TEST(test_the_record_of_a_running_order_is_unchanged)
+{
+    assert_string_equal(HM_ORDER_RUNNING, " asks the authority ");
+    assert_true(hm_order_record_is_running(hm_bytes_of_text("9 1 a asks the authority ")));
+    assert_false(hm_order_record_is_running(hm_bytes_of_text("9 1 a: b asks the authority ")));
+    assert_false(hm_order_record_is_running((struct hm_bytes){0}));
 }

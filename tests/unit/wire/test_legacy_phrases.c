@@ -26,43 +26,9 @@ TEST(test_the_refusal_of_a_clone_is_decoded)
     assert_false(hm_phrase_refuses_clone((struct hm_bytes){0}));
 }
 
-TEST(test_the_advice_for_a_lite_client_is_decoded)
+TEST(test_the_phrase_of_a_revoked_voter_is_unchanged)
 {
-    assert_string_equal(HM_PHRASE_NAME_OPTION, "--name");
-    assert_true(hm_phrase_advises_on_name("change it with `hivemind allow --names`"));
-    assert_false(hm_phrase_advises_on_name("name cam is reserved for a node"));
-}
-
-TEST(test_the_phrase_of_a_generated_name_is_unchanged)
-{
-    assert_string_equal(HM_PHRASE_GENERATED_NAME, " of the cluster, which generates ");
-    assert_true(
-        hm_phrase_reports_generated_name(hm_bytes_of_text("a\nb" HM_PHRASE_GENERATED_NAME "c\n")));
-    assert_false(hm_phrase_reports_generated_name((struct hm_bytes){0}));
-}
-
-TEST(test_the_phrase_of_a_running_order_is_unchanged)
-{
-    assert_string_equal(HM_PHRASE_ORDER_RUNNING, " asks the authority ");
-    assert_true(hm_phrase_reports_running_order(hm_bytes_of_text("9 1 a asks the authority ")));
-    assert_false(hm_phrase_reports_running_order(hm_bytes_of_text("9 1 a: b asks the authority ")));
-    assert_false(hm_phrase_reports_running_order((struct hm_bytes){0}));
-}
-
-TEST(test_the_phrases_of_status_fields_are_unchanged)
-{
-    assert_string_equal(HM_PHRASE_UNDRAIN_PENDING, "undrain pending");
-    assert_string_equal(HM_PHRASE_INSTANCE_ADDRESS, " at ");
-    assert_string_equal(HM_PHRASE_COMMIT_ZONE, "`hivemind dns commit ");
-    assert_string_equal(HM_PHRASE_DS_UNTIL, " until ");
     assert_string_equal(HM_PHRASE_VOTER_REVOKED, "(%s) was revoked");
-    assert_true(hm_phrase_lists_instance("a:1, web:80 at 10.0.0.7", "web", 80, "10.0.0.7"));
-    assert_false(hm_phrase_lists_instance("web:8080, web:80 at 10.0.0.7", "web", 80, NULL));
-    assert_true(
-        hm_phrase_reports_uncommitted_zone(hm_bytes_of_text("run `hivemind dns commit a`")));
-    assert_string_equal(hm_phrase_find_key_removal_time("1 13 2 AB until 2027-01-01"),
-                        "2027-01-01");
-    assert_null(hm_phrase_find_key_removal_time("1 13 2 AB"));
     struct hm_bytes summary = hm_bytes_of_text("control node b (10.0.0.2:9610) was revoked; ");
     assert_true(hm_phrase_reports_revoked_voter(summary, "10.0.0.2:9610"));
     assert_false(hm_phrase_reports_revoked_voter(summary, "10.0.0.3:9610"));
@@ -80,11 +46,9 @@ TEST(test_the_refusals_of_virtual_hosts_are_decoded)
     }
 }
 
-TEST(test_the_phrases_of_scripts_are_unchanged)
+TEST(test_the_phrases_of_refused_leaves_are_unchanged)
 {
     assert_string_equal(HM_PHRASE_NO_OTHER, "no other ");
     assert_string_equal(HM_PHRASE_QUORUM_AT_RISK, "would be no quorum");
     assert_string_equal(HM_PHRASE_LAST_VOTER, "whole control plane");
-    assert_string_equal(HM_PHRASE_DATASET, "dataset ");
-    assert_string_equal(HM_PHRASE_NEEDS_RESTART, "require a restart");
 }

@@ -1,5 +1,6 @@
 """Zone files as a source of records."""
 
+import json
 import pathlib
 import signal
 import tempfile
@@ -37,6 +38,10 @@ def test_a_zone_file_is_served_by_all_nodes_and_reloaded_atomically():
 
         until("the other one tells what to do", lambda: f"`hivemind dns commit {ZONE}`" in
               nodes[1].facts().get(f"dns.file.{ZONE}", ""))
+        notes = json.loads(nodes[1].cli("doctor", "-c", nodes[1].file, "--format", "json").stdout)["notes"]
+        assert any(note["what"].startswith(f"dns.file.{ZONE}: ") for note in notes), notes
+        assert nodes[1].facts()["codes.uncommitted_file"] == f"dns.file.{ZONE}"
+        assert "codes." not in nodes[1].cli("status", "--all").stdout
         for server in servers:
             until("the file is answered", lambda s=server: addresses(s, "last") == ["10.0.0.9"])
             assert addresses(server, "a.hosts") == ["10.1.0.1"] and not addresses(server, "other")

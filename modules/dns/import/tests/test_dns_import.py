@@ -196,6 +196,7 @@ mail A 10.0.0.6
         for options in ("--dry-run",), ():
             report = node.json("dns import", path, ZONE, *options)["not_served"]
             assert sorted(line.split(":")[0].split(",")[0] for line in report) == sorted(expected), report
+        assert "`sources: [records, cluster]`" in node.cli("dns import", path, ZONE, "--dry-run").stdout
         text = node.cli("dns list", ZONE).stdout
         assert all(text.count(f"Not served: {line}") == 1 for line in expected) and text.count("Not served") == 5, text
         assert "a.old" not in text, text

@@ -55,7 +55,7 @@ static void get_readyz(struct hm_http_call *call, const struct hm_message *reply
     bool verbose = hm_conf_flag(call->values, "verbose") && call->grant->right >= HM_HTTP_READ;
     for (uint32_t i = 0; verbose && i < status->details_count; i++) {
         const struct hm_pair *status_field = &status->details[i];
-        if (hm_text_is(status_field->key, HM_NODE_CONDITIONS_FIELD)) {
+        if (hm_status_field_is_code(status_field->key)) {
             continue;
         }
         hm_buf_printf(&text, "%.*s: %.*s\n", HM_TEXT(status_field->key),
