@@ -3,10 +3,6 @@
 
 #include "core/service/tags/tags.h"
 
-/* A host has no declarations. `announce` therefore appends this tag to its request if all previous
- * and new virtual hosts of the instance are declared. The host removes the tag. */
-#define HM_DECLARED_SITES_TAG HM_RESERVED_TAG_PREFIX "declared-sites"
-
 /* Appends a warning that lists the settings of `previous` that `next` neither repeats nor replaces,
  * as options of `hivemind announce`, quoted for the shell. Appends nothing if no setting is
  * dropped. Options that would not fit into a text field of a message are only counted. With

@@ -16,6 +16,7 @@ service_sources = files(
   'split_protocols.c',
   'tags/check_tag.c',
   'tags/expiry_tag.c',
+  'tags/internal_tags.c',
   'tags/lost_check.c',
   'tags/managed_check.c',
   'tags/relay_tag.c',

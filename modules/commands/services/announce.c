@@ -9,6 +9,7 @@
 #include "core/service/site_selection.h"
 #include "core/service/site_settings.h"
 #include "core/service/tags/check_tag.h"
+#include "core/service/tags/internal_tags.h"
 #include "core/service/tags/relay_tag.h"
 #include "core/service/traffic_split.h"
 #include "core/wire/message.h"

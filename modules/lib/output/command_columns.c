@@ -2,6 +2,7 @@
  * columns and keys never change, and new ones come last. */
 #include "core/service/availability_text.h"
 #include "core/service/name_list.h"
+#include "core/service/tags/internal_tags.h"
 #include "core/service/tags/tags.h"
 #include "core/state/membership/feature_hold.h"
 #include "modules/lib/output/column_printer.h"
@@ -47,11 +48,22 @@ static json_t *tags_json(const void *row, const void *)
     return tags;
 }
 
+static void put_tags(const void *row, struct hm_buf *out)
+{
+    const struct hm_instance_view *instance = row;
+    hm_tags_print_visible(instance->tags, instance->tags_count, ",", out);
+}
+
 static void put_served(const void *row, struct hm_buf *out)
 {
     const struct hm_instance_view *instance = row;
     hm_buf_printf(out, "%s%s%.*s", instance->served ? "yes" : "no",
                   instance->reason.size ? ": " : "", HM_TEXT(instance->reason));
+    HM_LOCAL(hm_buf, block);
+    hm_tags_describe_block(instance->tags, instance->tags_count, &block);
+    if (block.size) {
+        hm_buf_printf(out, " (%.*s)", HM_TEXT(block));
+    }
 }
 
 static json_t *condition_json(const void *, const void *field)
@@ -97,7 +109,8 @@ static const struct hm_column instance_columns[] = {
      .value_type = "string"},
     {"SERVED", "served", HM_AT(instance_view, served), .cell = put_served},
     {NULL, "reason", HM_AT(instance_view, reason)},
-    {"TAGS", "tags", HM_LIST_AT(instance_view, tags, &labels), .value = tags_json},
+    {"TAGS", "tags", HM_LIST_AT(instance_view, tags, &labels), .value = tags_json,
+     .cell = put_tags},
     {"VHOSTS", "vhosts", HM_LIST_AT(instance_view, vhosts, &domains)},
     {NULL, "condition", HM_AT(instance_view, condition), .value = condition_json,
      .value_type = "string"},

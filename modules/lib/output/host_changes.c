@@ -4,7 +4,10 @@
 #include "core/plugin_host/output/json.h"
 #include "core/service/availability_text.h"
 #include "core/service/check_failure.h"
+#include "core/service/tags/check_tag.h"
 #include "core/service/tags/expiry_tag.h"
+#include "core/service/tags/internal_tags.h"
+#include "core/service/tags/shutdown_tag.h"
 #include "core/service/tags/tags.h"
 #include "core/service/tags/ttl_tag.h"
 #include "modules/lib/output/show.h"
@@ -13,17 +16,33 @@
 
 /* ---- settings ---- */
 
-static void write_tags(const struct hm_label *tags, uint32_t count, struct hm_buf *out)
+static void write_service_tags(const struct hm_service *service, struct hm_buf *out)
 {
-    char tag[HM_TAG_BYTES_MAX + 1];
-    for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
-        hm_buf_printf(out, "%s%s", out->size ? " " : "", tag);
+    hm_tags_print_visible(service->tags, service->tags_count, " ", out);
+}
+
+static void write_block(const struct hm_service *service, struct hm_buf *out)
+{
+    hm_tags_describe_block(service->tags, service->tags_count, out);
+}
+
+static void write_ttl(const struct hm_service *service, struct hm_buf *out)
+{
+    struct hm_service copy = *service;
+    const uint32_t ttl_s = hm_ttl_tag_remove(&copy);
+    if (ttl_s) {
+        hm_buf_printf(out, "%us", ttl_s);
     }
 }
 
-static void write_service_tags(const struct hm_service *service, struct hm_buf *out)
+static void write_internal_checks(const struct hm_service *service, struct hm_buf *out)
 {
-    write_tags(service->tags, service->tags_count, out);
+    char tag[HM_TAG_BYTES_MAX + 1];
+    for (uint32_t at = 0; hm_tags_next(service->tags, service->tags_count, &at, tag);) {
+        if (hm_check_tag_has_prefix(tag) && hm_tag_is_internal(tag)) {
+            hm_buf_printf(out, "%s\n", tag);
+        }
+    }
 }
 
 static void write_weight(const struct hm_service *service, struct hm_buf *out)
@@ -65,7 +84,12 @@ static void compare_settings(const struct hm_service *before, const struct hm_se
         const char *name;
         void (*write)(const struct hm_service *service, struct hm_buf *out);
     } settings[] = {
-        {"weight", write_weight}, {"tags", write_service_tags}, {"virtual hosts", write_vhosts}};
+        {"weight", write_weight},
+        {"tags", write_service_tags},
+        {"virtual hosts", write_vhosts},
+        {"service block", write_block},
+        {"TTL", write_ttl},
+    };
     HM_LOCAL(hm_buf, old_value);
     HM_LOCAL(hm_buf, new_value);
     HM_EACH(settings, HM_COUNT(settings), setting) {
@@ -73,6 +97,17 @@ static void compare_settings(const struct hm_service *before, const struct hm_se
         setting->write(after, &new_value);
         add_difference(list, setting->name, &old_value, &new_value);
     }
+    write_internal_checks(before, &old_value);
+    write_internal_checks(after, &new_value);
+    if (!hm_bytes_equal(hm_buf_view(&old_value), hm_buf_view(&new_value))) {
+        hm_buf_printf(list, "%shealth check changed", list->size ? ", " : "");
+    }
+}
+
+static bool is_shutting_down(const struct hm_host_config *config)
+{
+    return HM_FIND(config->tags, config->tags_count, tag,
+                   hm_name_is(&tag->name, HM_SHUTDOWN_TAG)) != nullptr;
 }
 
 static void compare_host(const char *host, const struct hm_host_config *before,
@@ -84,9 +119,13 @@ static void compare_host(const char *host, const struct hm_host_config *before,
     write_addresses(before, &old_value);
     write_addresses(after, &new_value);
     add_difference(&list, "addresses", &old_value, &new_value);
-    write_tags(before->tags, before->tags_count, &old_value);
-    write_tags(after->tags, after->tags_count, &new_value);
+    hm_tags_print_visible(before->tags, before->tags_count, " ", &old_value);
+    hm_tags_print_visible(after->tags, after->tags_count, " ", &new_value);
     add_difference(&list, "tags", &old_value, &new_value);
+    if (is_shutting_down(before) != is_shutting_down(after)) {
+        hm_buf_printf(&list, "%s%s", list.size ? ", " : "",
+                      is_shutting_down(after) ? "shutting down" : "no longer shutting down");
+    }
     if (list.size) {
         json_array_append_new(
             changes, json_pack("{s:o?}", "text", json_sprintf("%s: %.*s", host, HM_TEXT(list))));

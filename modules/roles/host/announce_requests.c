@@ -3,6 +3,7 @@
 #include "core/service/dropped_settings.h"
 #include "core/service/name_list.h"
 #include "core/service/rule_tags.h"
+#include "core/service/tags/internal_tags.h"
 #include "core/service/tags/lost_check.h"
 #include "core/service/tags/tags.h"
 #include "modules/roles/host/block_ports.h"

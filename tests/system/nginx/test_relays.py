@@ -135,6 +135,9 @@ def test_the_checks_test_the_target(machine):
         machine.run(*announce, "--check", "/200", "--wait-healthy=20s")
     until("the closed target is detected", lambda: find_condition() == "closed")
     assert "relay to [::1]:3010, " in machine.call_api("GET", "/ui/services")[1]
+    table = machine.run("services", "wiki").stdout
+    assert "(relay to [::1]:3010)" in table and "hivemind.to=" not in table, table
+    assert "hivemind.to=[::1]:3010" in machine.node.json("services", "wiki")[0]["tags"]
 
 
 def test_an_instance_is_closed_while_either_port_is_closed(machine):

@@ -87,7 +87,9 @@ def test_an_application_gets_deep_links_and_is_deployed_by_a_link(machine):
     (current / "index.html").unlink()
     assert machine.proxy.curl("http://127.0.0.1:8082/.hivemind/ready") == "503"
     assert "check=/.hivemind/ready" in machine.node.json("services", "app")[0]["tags"]
-    assert "static files" in machine.call_api("GET", "/ui/services")[1]
+    assert r"\nfiles" in machine.call_api("GET", "/ui/services")[1]
+    table = machine.run("services", "app").stdout
+    assert "(files)" in table and "hivemind.files" not in table and "check=" not in table, table
 
 
 def get_page(machine, name, path, **headers):

@@ -4,6 +4,7 @@
 #include "core/plugin_host/output/request_builder.h"
 #include "core/service/availability.h"
 #include "core/service/check_failure.h"
+#include "core/service/tags/tags.h"
 #include "core/sites/site_messages.h"
 #include "core/state/view/members.h"
 #include "modules/lib/output/show.h"
@@ -82,6 +83,54 @@ TEST(services_are_printed)
     reply.instances_reply.instances_count = 0;
     expect_table(&reply, "SERVICE  HOST  ADDRESS  WEIGHT  HEALTH  SERVED  TAGS  VHOSTS\n");
     expect_json(hm_show_json(&reply), "[]");
+}
+
+/* Checks the cells SERVED and TAGS of an instance with one tag between two tags of the user. */
+static void expect_cells(const char *tag, const char *served, const char *visible)
+{
+    struct hm_label tags[HM_TAGS_MAX];
+    struct hm_instance_view instance = {.served = true, .tags = tags};
+    assert_true(hm_tags_add(tags, &instance.tags_count, "a"));
+    assert_true(hm_tags_add(tags, &instance.tags_count, tag));
+    assert_true(hm_tags_add(tags, &instance.tags_count, "b"));
+    const struct hm_message reply =
+        HM_MSG(instances_reply, .instances = &instance, .instances_count = 1);
+    struct hm_text_table table = {};
+    HM_LOCAL(hm_buf, text);
+    hm_show_table(&reply, &table);
+    hm_text_table_format(&table, &text);
+    hm_text_table_fini(&table);
+    const char *cell = strstr(hm_buf_text(&text), served);
+    assert_non_null(cell);
+    cell += strlen(served);
+    assert_string_equal(cell + strspn(cell, " "), visible);
+    json_auto_t *json = hm_show_json(&reply);
+    const json_t *listed = json_object_get(json_array_get(json, 0), "tags");
+    assert_string_equal(json_string_value(json_array_get(listed, 1)), tag);
+}
+
+TEST(only_json_has_the_internal_tags)
+{
+    static const char *const internal[] = {
+        "hivemind.ttl=30",
+        "hivemind.expiries=2",
+        "hivemind.declared-sites",
+        "hivemind.check=configured",
+        "hivemind-shutdown",
+        "check=/.hivemind/ready",
+        "check=told every=60000",
+        "check=told id=lost-in-restore",
+        "check=told id=container a-name-that-is-too-long-for-a-single-label-of-a-tag podman",
+    };
+    HM_EACH(internal, HM_COUNT(internal), tag) {
+        expect_cells(*tag, "yes", "a,b\n");
+    }
+    expect_cells("hivemind.to=[::1]:3000", "yes (relay to [::1]:3000)", "a,b\n");
+    expect_cells("hivemind.files", "yes (files)", "a,b\n");
+    expect_cells("hivemind.backup", "yes", "a,hivemind.backup,b\n");
+    expect_cells("hivemind.check=grpc", "yes", "a,hivemind.check=grpc,b\n");
+    expect_cells("check=/health", "yes", "a,check=/health,b\n");
+    expect_cells("hivemind-shutdown-test", "yes", "a,hivemind-shutdown-test,b\n");
 }
 
 /* Members are sorted by name, ignoring case. The reply itself is not modified. */
@@ -380,6 +429,44 @@ TEST(an_event_of_a_host_says_what_has_changed)
     hm_show_event_text(&hosts, &removed, &text);
     assert_string_equal(hm_buf_text(&text),
                         "blog:2 on m2: draining -> removed (the host has failed)");
+}
+
+/* The filter of a service must still select these events. */
+TEST(an_event_describes_an_internal_tag_in_words)
+{
+    static const char *const steps[][2] = {
+        {"v1", "healthy"},
+        {"hivemind.to=127.0.0.1:3000",
+         "tags v1 -> none, service block none -> relay to 127.0.0.1:3000"},
+        {"hivemind.files", "service block relay to 127.0.0.1:3000 -> files"},
+        {"hivemind.ttl=30", "service block files -> none, TTL none -> 30s"},
+        {"check=told id=container a", "TTL 30s -> none, health check changed"},
+        {"check=told id=container b", "health check changed"},
+    };
+    struct hm_label tag;
+    struct hm_service service = {
+        .name = hm_name_of("shop"), .port = 1, .tags = &tag, .tags_count = 1};
+    const struct hm_member member = {.id = {{2}}, .name = hm_name_of("m2")};
+    HM_LOCAL(hm_event_hosts, hosts);
+    hm_event_hosts_note(&hosts, &member.id, &member.name);
+    for (size_t i = 0; i < HM_COUNT(steps); i++) {
+        HM_LOCAL(hm_buf, expected);
+        hm_buf_printf(&expected, "shop:1 on m2: %s", steps[i][1]);
+        tag.name = hm_name_of(steps[i][0]);
+        expect_change(&hosts, &service, 1, "shop", hm_buf_text(&expected));
+    }
+
+    HM_LOCAL(hm_buf, config);
+    HM_LOCAL(hm_buf, text);
+    struct hm_label shutdown = {hm_name_of("hivemind-shutdown")};
+    hm_message_encode(&config, &HM_MSG(host_config, .services = &service, .services_count = 1,
+                                       .tags = &shutdown, .tags_count = 1));
+    const struct hm_message body =
+        HM_MSG(host_changed, .state = {.host = member.id, .config = hm_buf_view(&config)});
+    hm_event_hosts_learn(&hosts, &body);
+    hm_show_event_text(&hosts, &body, &text);
+    assert_string_equal(hm_buf_text(&text), "m2: shutting down");
+    expect_change(&hosts, &service, 1, "shop", "m2: no longer shutting down");
 }
 
 TEST(every_cause_of_a_failure_is_failing_and_names_its_number)

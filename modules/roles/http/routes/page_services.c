@@ -11,8 +11,7 @@
  * Each of the two texts is sent only once. Later occurrences are replaced by a number, which counts
  * the earlier distinct texts.
  */
-#include "core/service/tags/files_tag.h"
-#include "core/service/tags/relay_tag.h"
+#include "core/service/tags/internal_tags.h"
 #include "modules/lib/output/show.h"
 #include "modules/roles/http/routes/route_table.h"
 #include "modules/roles/http/routes/severity.h"
@@ -42,13 +41,10 @@ static void print_text(struct hm_json_printer *printer, json_t *numbers, struct 
 /* Appends the remark for an instance that nginx itself provides. */
 static void describe_block(const struct hm_instance_view *instance, struct hm_buf *text)
 {
-    const char *separator = instance->reason.size ? ", " : "";
-    struct hm_addr target = hm_tags_relay_target(instance->tags, instance->tags_count);
-    if (!hm_addr_is_none(&target)) {
-        hm_buf_printf(text, "relay to %s%s", HM_ADDR_TEXT(&target), separator);
-    } else if (HM_FIND(instance->tags, instance->tags_count, tag,
-                       hm_name_is(&tag->name, HM_FILES_TAG))) {
-        hm_buf_printf(text, "static files%s", separator);
+    const size_t start = text->size;
+    hm_tags_describe_block(instance->tags, instance->tags_count, text);
+    if (text->size > start && instance->reason.size) {
+        hm_buf_append_text(text, ", ");
     }
 }
 
