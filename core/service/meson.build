@@ -13,7 +13,6 @@ service_sources = files(
   'service_rules.c',
   'site_selection.c',
   'site_settings.c',
-  'split_protocols.c',
   'tags/check_tag.c',
   'tags/expiry_tag.c',
   'tags/internal_tags.c',

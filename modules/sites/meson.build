@@ -40,4 +40,4 @@ site_requests_lib = static_library('hm_site_requests',
   'traffic/traffic_round.c',
   'traffic/traffic_sums.c',
   c_args: section_args, dependencies: module_headers + [jansson, sodium])
-site_requests = declare_dependency(link_with: site_requests_lib, dependencies: [site_operations, sodium])
+site_requests = declare_dependency(link_with: site_requests_lib, dependencies: [instance_changes, site_operations, sodium])

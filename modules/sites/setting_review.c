@@ -1,7 +1,7 @@
 #include "modules/sites/setting_review.h"
 
 #include "core/node/catalog/module_hosts.h"
-#include "core/service/split_protocols.h"
+#include "modules/lib/instance_changes/split_protocols.h"
 
 #include <hivemind/records.h>
 

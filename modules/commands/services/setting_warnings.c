@@ -2,7 +2,6 @@
 
 #include "core/service/availability.h"
 #include "core/service/site_settings.h"
-#include "core/service/split_protocols.h"
 #include "core/service/tags/files_tag.h"
 #include "core/service/tags/relay_tag.h"
 #include "core/wire/lost_port_request.h"
@@ -10,6 +9,7 @@
 #include "core/wire/site_requests.h"
 #include "modules/commands/services/block_options.h"
 #include "modules/lib/client/reviews.h"
+#include "modules/lib/instance_changes/split_protocols.h"
 
 #include <stdio.h>
 #include <string.h>

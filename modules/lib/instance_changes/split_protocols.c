@@ -1,4 +1,4 @@
-#include "core/service/split_protocols.h"
+#include "modules/lib/instance_changes/split_protocols.h"
 
 #include "core/service/site_settings.h"
 
