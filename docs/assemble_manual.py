@@ -8,7 +8,7 @@ MODULES is a comma-separated list of folders below modules/. The README.md of th
 folder KIND/NAME becomes the page modules/NAME.md; a link to any other module becomes plain text.
 
 In the pages listed in REFERENCES, the text after the line MARKER is generated from the program HIVEMIND or from its
-source code, so that it describes the modules of this build. Without HIVEMIND, only the metrics are generated. The pages
+source code, so that it describes the modules of this build. Without HIVEMIND, only the metrics and the refusals are generated. The pages
 below docs/ also contain this text, for readers of the repository. `--update` copies the text there from OUTPUT.
 
 DEPFILE tells ninja to run the script again when a page is changed, added or removed.
@@ -26,6 +26,17 @@ ROOT = DOCS.parent
 SUFFIXES = (".md", ".png", ".svg", ".css")
 MARKER = "<!-- The rest of this page is generated. To update it, run `./build.sh references`. -->\n"
 METRICS = "reference/metrics.md"
+AVAILABILITY = "explanation/availability.md"
+REFUSALS = ROOT / "core/service/refusals.def"
+# The text of each word in that file, by column.
+REFUSAL_COLUMNS = {
+    "Change": {"INSTANCE_CHANGE": "`drain SERVICE`, `withdraw`, a replacing `announce`", "REPLACEMENT": "A replacing `announce`",
+               "SPLIT": "`split`", "SITE_CHANGE": "`site` commands", "HOST_STOP": "The autoscaler stops a host"},
+    "Loss": {"DOWN": "`down`", "LAST_RESORT": "`last_resort`", "STOPPED": "`stopped`", "EMPTIED": "`emptied`"},
+    "Cause": {"ANY": "Any", "SPLIT": "`split_excludes` or `site_unlisted`", "OTHER": "Neither `split_excludes` nor `site_unlisted`"},
+    "Target": {"ALL": "A service, site or route", "NAMED": "A site or route", "DECLARED": "A declared site or route"},
+    "Without a quorum": {"PASSES": "Passes", "REFUSED": "Refused", "UNCOMMITTED": "Cannot be committed"},
+}
 DNS_PLUGIN_READMES = sorted(ROOT.glob("modules/dns/*/README.md"))
 PRODUCT_FOLDERS = ("core", "dns_processor", "modules", "ngx_hivemind")
 LINK = re.compile(r"\[([^][]*)\]\((?!\w+:)([^)#\s]+)(#[^)\s]*)?\)")  # to a file: text, path, anchor
@@ -73,7 +84,7 @@ GENERATORS = {
     "reference/configuration.md": describe_configuration,
     "reference/http-api.md": describe_http_api,
 }
-REFERENCES = [*GENERATORS, METRICS]
+REFERENCES = [*GENERATORS, METRICS, AVAILABILITY]
 
 
 def replace_generated_text(page, text):
@@ -127,6 +138,16 @@ def write_metrics(output, modules):
             path.write_text(complete_metrics(page, metrics), encoding="utf-8")
     text = replace_generated_text(reference.read_text(encoding="utf-8"), text)
     reference.write_text(complete_metrics(text, metrics), encoding="utf-8")
+
+
+def write_refusals(output):
+    """Appends the table of refusals to the page about availability."""
+    rows = [list(REFUSAL_COLUMNS), ["---"] * len(REFUSAL_COLUMNS)]
+    for words in re.findall(r"^HM_REFUSAL\((.*)\)$", REFUSALS.read_text(encoding="utf-8"), re.MULTILINE):
+        rows.append([texts[word] for texts, word in zip(REFUSAL_COLUMNS.values(), words.split(", "))])
+    table = "".join(f"| {' | '.join(row)} |\n" for row in rows)
+    page = output / AVAILABILITY
+    page.write_text(replace_generated_text(page.read_text(encoding="utf-8"), table), encoding="utf-8")
 
 
 def rewrite_links(page, copies):
@@ -186,9 +207,10 @@ def main():
     folders = [ROOT / "modules" / name for name in sorted(sys.argv[3].split(","), key=os.path.basename)]
     modules = {folder.name: folder for folder in folders if (folder / "README.md").exists()}
     shutil.rmtree(output, ignore_errors=True)
-    inputs = [*copy_pages(output, modules), *folders, *DNS_PLUGIN_READMES, DOCS / "topics.txt"]
+    inputs = [*copy_pages(output, modules), *folders, *DNS_PLUGIN_READMES, DOCS / "topics.txt", REFUSALS]
     write_topic_index(output, modules)
     write_metrics(output, modules)
+    write_refusals(output)
     if len(sys.argv) > 4:
         for name, generate in GENERATORS.items():
             page = output / name

@@ -4,6 +4,7 @@
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/runtime/node_struct.h"
 #include "core/private_api/availability_calls.h"
+#include "core/service/refusals.h"
 
 static const struct hm_indexed_service *find_offer(const struct hm_module_ctx *ctx,
                                                    const struct hm_name *service)
@@ -45,6 +46,20 @@ void hm_module_evaluate_split(const struct hm_module_ctx *ctx, const struct hm_n
     }
 }
 
+void hm_module_evaluate_replacement(const struct hm_module_ctx *ctx, const struct hm_name *host,
+                                    const struct hm_service *replacement,
+                                    const struct hm_split *split,
+                                    struct hm_service_availability *out)
+{
+    const struct hm_indexed_service *offer = find_offer(ctx, &replacement->name);
+    if (!offer) {
+        return;
+    }
+    const struct hm_catalog_host *found = hm_catalog_host_named(ctx->node->catalog, host);
+    const struct hm_proposed_change change = {found ? found->id : (struct hm_id){}, replacement};
+    hm_indexed_service_evaluate(offer, ctx->node->view, split, &change, out);
+}
+
 static bool needs_host(const struct hm_module_ctx *ctx, const struct hm_name *service,
                        const struct hm_id *host)
 {
@@ -54,9 +69,10 @@ static bool needs_host(const struct hm_module_ctx *ctx, const struct hm_name *se
     struct hm_split split;
     (void)hm_service_split(ctx->node->view, service, &split);
     hm_module_evaluate_split(ctx, service, &split, &before);
-    hm_indexed_service_evaluate(find_offer(ctx, service), ctx->node->view, &split, host, &after);
+    hm_indexed_service_evaluate(find_offer(ctx, service), ctx->node->view, &split,
+                                &(struct hm_proposed_change){.host = *host}, &after);
     hm_availability_losses(&before, &after, &losses);
-    return HM_FIND(losses.items, losses.count, loss, !loss->was_last_resort);
+    return HM_FIND(losses.items, losses.count, loss, hm_loss_refuses(HM_REVIEWED_HOST_STOP, loss));
 }
 
 bool hm_module_is_host_needed(const struct hm_module_ctx *ctx, const struct hm_id *host)

@@ -125,6 +125,12 @@ struct hm_module_log_state hm_module_log_state(const struct hm_module_ctx *ctx)
                                         .has_failed_disk = raft && hm_data_disk_has_failed(node)};
 }
 
+bool hm_module_has_quorum(const struct hm_module_ctx *ctx)
+{
+    const struct hm_node *node = ctx->node;
+    return node->control.raft && hm_raft_has_quorum(node->control.raft, node->now);
+}
+
 uint64_t hm_module_state_as_of(const struct hm_module_ctx *ctx)
 {
     return ctx->node->state_as_of_ms;

@@ -4,6 +4,7 @@
 
 #include <hivemind/availability.h>
 
+struct hm_service;
 struct hm_service_availability;
 struct hm_split;
 
@@ -16,3 +17,9 @@ bool hm_module_is_unresponsive(const struct hm_module_ctx *ctx, struct hm_bytes 
  * its split (core/service/availability.h). The caller frees `out`. */
 void hm_module_evaluate_split(const struct hm_module_ctx *ctx, const struct hm_name *service,
                               const struct hm_split *split, struct hm_service_availability *out);
+/* Likewise, as if the host with this name had also announced `replacement` (struct
+ * hm_proposed_change). Only the declared sites are marked as granted. */
+void hm_module_evaluate_replacement(const struct hm_module_ctx *ctx, const struct hm_name *host,
+                                    const struct hm_service *replacement,
+                                    const struct hm_split *split,
+                                    struct hm_service_availability *out);

@@ -13,3 +13,7 @@ struct hm_module_log_state {
 
 /* Returns the current state. No hook reports a change of this state. */
 [[nodiscard]] struct hm_module_log_state hm_module_log_state(const struct hm_module_ctx *ctx);
+/* Returns true if this node is a control node, and is the leader of a quorum or knows a live
+ * leader.
+ */
+[[nodiscard]] bool hm_module_has_quorum(const struct hm_module_ctx *ctx);

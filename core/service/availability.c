@@ -66,6 +66,21 @@ enum hm_rank hm_instance_rank(const struct hm_instance_facts *facts, const struc
     return has_share || split->count == 0 ? HM_RANK_PRIMARY : HM_RANK_ZERO_SHARE;
 }
 
+enum hm_readiness hm_readiness_of(enum hm_instance_condition condition)
+{
+    switch (condition) {
+    case HM_CONDITION_DRAINING:
+    case HM_CONDITION_CLOSED:
+        return HM_READINESS_STOPPED;
+    case HM_CONDITION_WAITING:
+        return HM_READINESS_STARTING;
+    case HM_CONDITION_FAILING:
+        return HM_READINESS_DOUBTFUL;
+    default:
+        return HM_READINESS_SERVING;
+    }
+}
+
 /* ---- one service or site ---- */
 
 void hm_instance_set_add(struct hm_instance_set *set, const struct hm_instance_facts *facts,
@@ -329,21 +344,45 @@ void hm_service_availability_fini(struct hm_service_availability *service)
 
 /* ---- the effect of a change ---- */
 
-static bool is_loss(struct hm_availability before, struct hm_availability after)
+static enum hm_readiness rate_set(const struct hm_instance_set *set)
 {
-    bool has_worked = before.verdict != HM_VERDICT_UNAVAILABLE;
-    bool loses_last_resort = before.best_rank != HM_RANK_NONE && after.best_rank == HM_RANK_NONE;
-    return after.cause != HM_CAUSE_NONE && (has_worked || loses_last_resort);
+    enum hm_readiness best = set->unlisted ? HM_READINESS_STOPPED : HM_READINESS_ABSENT;
+    for (enum hm_instance_condition condition = HM_CONDITION_HEALTHY;
+         condition <= HM_CONDITION_DRAINING; condition++) {
+        if (set->listed & BIT(condition)) {
+            best = hm_max(best, hm_readiness_of(condition));
+        }
+    }
+    return best;
 }
 
-static void add_loss(const struct hm_service_availability *before, struct hm_bytes vhost,
-                     struct hm_availability after, struct hm_losses *out)
+unsigned hm_readiness_loss_codes(enum hm_readiness before, enum hm_readiness after)
 {
-    const struct hm_availability old = hm_service_availability_of(before, vhost);
-    if (is_loss(old, after)) {
-        HM_APPEND(out->items, out->count) =
-            (struct hm_loss){vhost, after.cause, old.verdict == HM_VERDICT_UNAVAILABLE};
+    unsigned codes = 0;
+    if (before > HM_READINESS_STOPPED && after <= HM_READINESS_STOPPED) {
+        codes |= HM_LOSS_STOPPED;
     }
+    if (before != HM_READINESS_ABSENT && after == HM_READINESS_ABSENT) {
+        codes |= HM_LOSS_EMPTIED;
+    }
+    return codes;
+}
+
+/* Returns the loss, without a name, of a target that has the instances `old`, and then `left`. */
+static struct hm_loss compare_sets(enum hm_loss_target target, const struct hm_instance_set *old,
+                                   const struct hm_instance_set *left)
+{
+    const struct hm_availability before = hm_instance_set_evaluate(old);
+    const struct hm_availability after = evaluate_set(left, target == HM_TARGET_UNDECLARED_SITE);
+    struct hm_loss loss = {.target = target,
+                           .codes = hm_readiness_loss_codes(rate_set(old), rate_set(left)),
+                           .cause = after.cause};
+    if (before.verdict != HM_VERDICT_UNAVAILABLE && after.verdict == HM_VERDICT_UNAVAILABLE) {
+        loss.codes |= HM_LOSS_DOWN;
+    } else if (before.best_rank != HM_RANK_NONE && after.best_rank == HM_RANK_NONE) {
+        loss.codes |= HM_LOSS_LAST_RESORT;
+    }
+    return loss;
 }
 
 struct hm_loss hm_availability_route_loss(const struct hm_service_availability *before,
@@ -352,42 +391,65 @@ struct hm_loss hm_availability_route_loss(const struct hm_service_availability *
     const struct hm_destination route = hm_destination_of_route(0);
     const struct hm_instance_set old = select_for_destination(before, route);
     const struct hm_instance_set left = select_for_destination(after, route);
-    const struct hm_availability result = hm_instance_set_evaluate(&left);
-    const struct hm_availability previous = hm_instance_set_evaluate(&old);
-    return (struct hm_loss){.cause = is_loss(previous, result) ? result.cause : HM_CAUSE_NONE,
-                            .was_last_resort = previous.verdict == HM_VERDICT_UNAVAILABLE};
+    return compare_sets(HM_TARGET_ROUTE, &old, &left);
+}
+
+static enum hm_loss_target target_of(const struct hm_site_instances *site)
+{
+    if (site->role == HM_SITE_ROLE_ROUTE) {
+        return HM_TARGET_ROUTE;
+    }
+    return is_declared(site) ? HM_TARGET_DECLARED_SITE : HM_TARGET_UNDECLARED_SITE;
+}
+
+/* `site` belongs to `before`. */
+static struct hm_loss compare_site(const struct hm_service_availability *before,
+                                   const struct hm_service_availability *after,
+                                   const struct hm_site_instances *site)
+{
+    const struct hm_site_instances *successor = find_site(after, site->vhost);
+    struct hm_destination destination = destination_of(site);
+    const struct hm_instance_set old = select_for_destination(before, destination);
+    /* A trait of a site is known only where an instance requires it. */
+    if (successor) {
+        destination.traits |= successor->traits & HM_SITE_RESTRICTED;
+    }
+    /* The grant ends with the last announcement, so no other instance can take over. Only a
+     * declaration or the failure of a host leaves a grant without an announcement. */
+    bool keeps_grant = is_declared(site) || is_announced(successor);
+    bool has_ended = is_announced(site) && !keeps_grant;
+    const struct hm_instance_set left =
+        has_ended ? (struct hm_instance_set){} : select_for_destination(after, destination);
+    struct hm_loss loss = compare_sets(target_of(site), &old, &left);
+    loss.vhost = site->vhost;
+    if (loss.cause == HM_CAUSE_NO_INSTANCE && !keeps_grant && !has_ended) {
+        loss.cause = HM_CAUSE_HOST_FAILED;
+    }
+    return loss;
 }
 
 void hm_availability_losses(const struct hm_service_availability *before,
                             const struct hm_service_availability *after, struct hm_losses *out)
 {
-    const struct hm_availability service = hm_instance_set_evaluate(&after->all);
-    add_loss(before, (struct hm_bytes){0}, service, out);
+    const struct hm_loss service = compare_sets(HM_TARGET_SERVICE, &before->all, &after->all);
+    if (service.codes) {
+        HM_APPEND(out->items, out->count) = service;
+    }
     HM_EACH(before->sites, before->site_count, site) {
-        const struct hm_site_instances *successor = find_site(after, site->vhost);
-        bool needs_instance = site->role == HM_SITE_ROLE_SITE ||
-                              (site->role == HM_SITE_ROLE_ROUTE && service.cause == HM_CAUSE_NONE);
-        if (!site->is_granted || !needs_instance) {
+        if (!site->is_granted || site->role == HM_SITE_ROLE_REDIRECT) {
             continue;
         }
-        /* A trait of a site is known only where an instance requires it. */
-        struct hm_destination destination = destination_of(site);
-        if (successor && site->role == HM_SITE_ROLE_SITE) {
-            destination.traits |= successor->traits & HM_SITE_RESTRICTED;
+        struct hm_loss loss = compare_site(before, after, site);
+        loss.is_implied = loss.target == HM_TARGET_ROUTE && service.cause != HM_CAUSE_NONE;
+        if (loss.codes) {
+            HM_APPEND(out->items, out->count) = loss;
         }
-        /* The grant ends with the last announcement, so no other instance can take over. Only a
-         * declaration or the failure of a host leaves a grant without an announcement. */
-        const struct hm_instance_set left = select_for_destination(after, destination);
-        struct hm_availability result = evaluate_set(&left, !is_declared(site));
-        bool keeps_grant = is_declared(site) || is_announced(successor);
-        if (is_announced(site) && !keeps_grant) {
-            result.cause = HM_CAUSE_NO_INSTANCE;
-            result.best_rank = HM_RANK_NONE;
-        } else if (result.cause == HM_CAUSE_NO_INSTANCE && !keeps_grant) {
-            result.cause = HM_CAUSE_HOST_FAILED;
-        }
-        add_loss(before, site->vhost, result, out);
     }
+}
+
+bool hm_loss_is_reported(const struct hm_loss *loss)
+{
+    return loss->codes & (HM_LOSS_DOWN | HM_LOSS_LAST_RESORT) && !loss->is_implied;
 }
 
 void hm_losses_fini(struct hm_losses *losses)

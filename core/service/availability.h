@@ -76,6 +76,18 @@ bool hm_condition_is_working(enum hm_instance_condition condition);
  * zeroed `split`. */
 enum hm_rank hm_instance_rank(const struct hm_instance_facts *facts, const struct hm_split *split);
 
+/* The state of the best among some instances, worst first. */
+enum hm_readiness {
+    HM_READINESS_ABSENT,   /* there is no instance */
+    HM_READINESS_STOPPED,  /* the instance is drained or unlisted, or its port has closed */
+    HM_READINESS_STARTING, /* its health check has not passed yet */
+    HM_READINESS_DOUBTFUL, /* it takes clients, but its check fails, or its port refuses */
+    HM_READINESS_SERVING,
+};
+
+/* Rates a listed instance. A condition does not show that a port refuses connections. */
+[[nodiscard]] enum hm_readiness hm_readiness_of(enum hm_instance_condition condition);
+
 /* ---- one service or site ---- */
 
 enum hm_verdict {
@@ -240,10 +252,28 @@ void hm_service_availability_fini(struct hm_service_availability *service);
 
 /* ---- the effect of a change ---- */
 
+/* What suffers a loss, as bits. */
+enum hm_loss_target : uint8_t {
+    HM_TARGET_SERVICE = 1,
+    HM_TARGET_UNDECLARED_SITE = 2,
+    HM_TARGET_DECLARED_SITE = 4,
+    HM_TARGET_ROUTE = 8, /* from the site of another service; a login counts as a route */
+};
+
+/* What the target loses, as bits. refusals.def says which codes refuse which change. */
+enum hm_loss_code : uint8_t {
+    HM_LOSS_DOWN = 1,        /* it works before, and is unavailable afterward */
+    HM_LOSS_LAST_RESORT = 2, /* it is already unavailable, and loses its last resort */
+    HM_LOSS_STOPPED = 4,     /* its readiness falls to HM_READINESS_STOPPED, or below */
+    HM_LOSS_EMPTIED = 8,     /* its readiness falls to HM_READINESS_ABSENT */
+};
+
 struct hm_loss {
     struct hm_bytes vhost; /* empty: the service itself */
-    enum hm_cause cause;
-    bool was_last_resort; /* it was already unavailable, but clients still reached an instance */
+    enum hm_loss_target target;
+    unsigned codes;      /* 0: no loss */
+    enum hm_cause cause; /* why the target is unavailable afterward */
+    bool is_implied;     /* the target is a route, and its whole service is unavailable afterward */
 };
 
 /* A zeroed struct is an empty list. */
@@ -252,13 +282,17 @@ struct hm_losses {
     size_t count;
 };
 
-/* Appends what works in `before` and is unavailable in `after`, and what loses its last resort:
- * first the service, and then the sites that are granted in `before`, except redirects. A route
- * counts only while the service works. The names point into `before`. */
+/* Appends the losses of a change from `before` to `after`: first that of the service, and then
+ * those of the sites and routes that are granted in `before`. A redirect has no loss. The names
+ * point into `before`. */
 void hm_availability_losses(const struct hm_service_availability *before,
                             const struct hm_service_availability *after, struct hm_losses *out);
-/* Returns the loss of a route from another service, without a name. The cause is HM_CAUSE_NONE if
- * there is no loss. For a caller that does not know the routes. */
+/* Returns the loss of a route from another service, without a name. For a caller that does not know
+ * the routes. */
 struct hm_loss hm_availability_route_loss(const struct hm_service_availability *before,
                                           const struct hm_service_availability *after);
+/* Returns those of HM_LOSS_STOPPED and HM_LOSS_EMPTIED that apply to a change of readiness. */
+[[nodiscard]] unsigned hm_readiness_loss_codes(enum hm_readiness before, enum hm_readiness after);
+/* Returns true if warnings and the JSON key `losses` list the loss. */
+[[nodiscard]] bool hm_loss_is_reported(const struct hm_loss *loss);
 void hm_losses_fini(struct hm_losses *losses);

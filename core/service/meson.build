@@ -9,6 +9,7 @@ service_sources = files(
   'instance_pager.c',
   'instance_selector.c',
   'name_list.c',
+  'refusals.c',
   'rule_tags.c',
   'service_rules.c',
   'site_selection.c',

@@ -25,8 +25,8 @@
  * guards of the other undeclared names. */
 #define HM_INHERITED_ROUTES_REQUEST 23u
 /* The body is the line "HOST", followed by the same message. Returns a human-readable list of the
- * declared sites and routes that would lose their last instance if the host announced the instance.
- * The reply is empty if there are none. */
+ * sites and routes whose loss refuses the replacement of the host's instance
+ * (core/service/refusals.def). The reply is empty if there are none. */
 #define HM_REPLACEMENT_REVIEW_REQUEST 24u
 
 /* A request to the role `control`, without a body. Returns the line

@@ -172,17 +172,45 @@ static uint64_t version_of_declarations(const struct hm_view *view)
     return hm_records_version(&view->records, &scope);
 }
 
+static bool is_same_instance(const struct hm_service *a, const struct hm_service *b)
+{
+    const struct hm_addr first = hm_tags_address(a->tags, a->tags_count);
+    const struct hm_addr second = hm_tags_address(b->tags, b->tags_count);
+    return a->port == b->port && hm_addr_equal(&first, &second);
+}
+
+/* Gets the facts of an instance after `change`. Returns false if the change removes the instance.
+ */
+static bool predict_facts(const struct hm_indexed_instance *item,
+                          const struct hm_proposed_change *change, struct hm_instance_facts *out)
+{
+    const struct hm_service *instance = service_at(item->host, item->position);
+    *out = hm_catalog_facts_of(item->host, instance);
+    if (!change || !hm_id_equal(&change->host, &item->host->id)) {
+        return true;
+    }
+    const struct hm_service *replacement = change->replacement;
+    if (replacement && is_same_instance(instance, replacement)) {
+        out->tags = replacement->tags;
+        out->tag_count = replacement->tags_count;
+        out->vhosts = replacement->vhosts;
+        out->vhost_count = replacement->vhosts_count;
+    }
+    return replacement != nullptr;
+}
+
 void hm_indexed_service_evaluate(const struct hm_indexed_service *offer, const struct hm_view *view,
-                                 const struct hm_split *split, const struct hm_id *omitted,
+                                 const struct hm_split *split,
+                                 const struct hm_proposed_change *change,
                                  struct hm_service_availability *out)
 {
     struct hm_instance_facts previous = {0};
     HM_EACH(offer->items, offer->count, item) {
-        const struct hm_instance_facts facts =
-            hm_catalog_facts_of(item->host, service_at(item->host, item->position));
+        struct hm_instance_facts facts;
+        bool remains = predict_facts(item, change, &facts);
         /* Most instances are like their predecessor, and would add nothing. */
         bool is_repeated = out->all.ranks && hm_instance_facts_equal(&facts, &previous);
-        if (!is_repeated && !(omitted && hm_id_equal(omitted, &item->host->id))) {
+        if (remains && !is_repeated) {
             hm_service_availability_add(out, &facts, split);
             previous = facts;
         }

@@ -42,10 +42,20 @@ hm_service_index_availability(const struct hm_service_index *offers,
 /* Drops the cached availability of a service whose split or declared names have changed; for NULL,
  * of all services. */
 void hm_service_index_invalidate(struct hm_service_index *offers, const struct hm_name *service);
-/* Adds the instances of an offer to the empty `out`, except those of the host `omitted`, which may
- * be NULL. Also adds the declared names in `view` that use the service. */
+
+/* A change of one host's instances that has not happened. */
+struct hm_proposed_change {
+    struct hm_id host;
+    /* Gives its tags and virtual hosts to the instance with the same port and address, which keeps
+     * its condition. nullptr: the host loses all its instances. */
+    const struct hm_service *replacement;
+};
+
+/* Adds the instances of an offer to the empty `out`, as they are after `change`, which may be
+ * nullptr. Also adds the declared names in `view` that use the service. */
 void hm_indexed_service_evaluate(const struct hm_indexed_service *offer, const struct hm_view *view,
-                                 const struct hm_split *split, const struct hm_id *omitted,
+                                 const struct hm_split *split,
+                                 const struct hm_proposed_change *change,
                                  struct hm_service_availability *out);
 /* Reads the split of a service, and returns the value of its record. Both are empty if the service
  * has no valid split. */

@@ -94,8 +94,8 @@ static const struct argp_option options[] = {
      "Take over virtual hosts that are reserved for another service. A reservation lasts for a day "
      "after that service is withdrawn. Use PORT 0 if the service runs only on other machines"},
     {"force", HM_KEY_FORCE_CHANGE, 0, 0,
-     "Replace an announcement even if a declared site or route loses its last instance, or if the "
-     "traffic split then lists no working instance of a service, site or route"},
+     "Replace an announcement even if a declared site or route loses its last working instance, or "
+     "if the traffic split then lists no working instance of a service, site or route"},
     HM_OPTION_WAIT_HEALTHY,
     {"label", KEY_LABEL, 0, OPTION_HIDDEN,
      "Print the encoded announcement (used internally to parse container labels)"},
@@ -643,10 +643,6 @@ static int announce_instance(struct hm_invocation *invocation)
                 instance->addr.port == own->announce.port);
     /* Renewing a TTL must stay cheap. */
     bool is_replacement = before && !is_renewal(&own->announce, before);
-    if (is_replacement && !hm_invocation_option(invocation, HM_KEY_FORCE_CHANGE) &&
-        hm_replacement_is_refused(&invocation->client, before, &own->announce)) {
-        return EXIT_FAILED;
-    }
     struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
     if (hm_change_is_refused(invocation, &effect, &request, own->command_count > 0)) {
         return EXIT_FAILED;
@@ -709,7 +705,8 @@ const struct hm_command hm_command_announce = {
            "is 0 if the announcement is committed. If the instance is not healthy, or some nodes "
            "do not serve it within the timeout, the command prints a warning and still succeeds, "
            "unless you use --wait-healthy. The exit code is 1 if a virtual host is rejected, if a "
-           "declared site or route would lose its last instance, if the traffic split causes "
+           "declared site or route would lose its last working instance, if the traffic split "
+           "causes "
            "an outage, or if the port has changed hands "
            "between a public and a restricted service. With --files or --to, it is also 1 if nginx "
            "cannot "

@@ -5,6 +5,7 @@
 #include "core/service/availability_text.h"
 #include "core/service/tags/relay_tag.h"
 #include "modules/commands/services/propagation_output.h"
+#include "modules/lib/instance_changes/loss_text.h"
 
 #include <hivemind/system.h>
 

@@ -9,6 +9,7 @@
 #include "core/wire/site_requests.h"
 #include "modules/commands/services/block_options.h"
 #include "modules/lib/client/reviews.h"
+#include "modules/lib/instance_changes/change_review.h"
 #include "modules/lib/instance_changes/split_protocols.h"
 
 #include <stdio.h>
@@ -190,19 +191,6 @@ bool hm_shared_port_is_leaking(struct hm_client *client, const struct hm_announc
     return false;
 }
 
-/* Appends the instance that a review examines to the first line of its body. */
-static void put_instance(struct hm_buf *body, const struct hm_announce *announce)
-{
-    struct hm_service instance = {.name = announce->service,
-                                  .port = announce->port,
-                                  .tags = announce->tags,
-                                  .tags_count = announce->tags_count,
-                                  .vhosts = announce->vhosts,
-                                  .vhosts_count = announce->vhosts_count};
-    hm_put_u8(body, '\n');
-    hm_message_encode(body, &HM_MSG(host_config, .services = &instance, .services_count = 1));
-}
-
 /* Stores a review of the committed virtual hosts in `out`, if there are any. */
 static void review_names(struct hm_client *client, uint32_t number,
                          const struct hm_announce *announce, uint64_t index, struct hm_buf *out)
@@ -210,7 +198,7 @@ static void review_names(struct hm_client *client, uint32_t number,
     HM_LOCAL(hm_buf, body);
     if (announce->vhosts_count && index) {
         hm_buf_printf(&body, "%llu", (unsigned long long)index);
-        put_instance(&body, announce);
+        hm_review_put_instance(&body, announce);
         hm_review_request(client, "control", number, hm_buf_view(&body), out);
     }
 }
@@ -225,25 +213,6 @@ void hm_inherited_routes_print(struct hm_client *client, const struct hm_announc
             printf("  %.*s\n", HM_TEXT(line));
         }
     }
-}
-
-bool hm_replacement_is_refused(struct hm_client *client, const struct hm_instance_view *before,
-                               const struct hm_announce *announce)
-{
-    HM_LOCAL(hm_buf, body);
-    HM_LOCAL(hm_buf, losses);
-    hm_buf_append_text(&body, before->host.text);
-    put_instance(&body, announce);
-    hm_review_request(client, "control", HM_REPLACEMENT_REVIEW_REQUEST, hm_buf_view(&body),
-                      &losses);
-    if (losses.size) {
-        hm_print_error("cannot replace %s on port %u: no instance would remain for %.*s. An "
-                       "instance with --vhost serves only the names that it lists, and with "
-                       "--internal only if they have an allowlist. Omit these options, or use "
-                       "--force",
-                       announce->service.text, announce->port, HM_TEXT(losses));
-    }
-    return losses.size > 0;
 }
 
 bool hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,

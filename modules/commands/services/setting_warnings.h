@@ -20,11 +20,6 @@ bool hm_setting_warnings_print(struct hm_client *client, const struct hm_announc
 void hm_inherited_routes_print(struct hm_client *client, const struct hm_announce *announce,
                                uint64_t index);
 
-/* Returns true, after printing an error, if replacing the instance `before` would leave a declared
- * site or route without an instance. Returns false if no control node responds. */
-bool hm_replacement_is_refused(struct hm_client *client, const struct hm_instance_view *before,
-                               const struct hm_announce *announce);
-
 /* Returns true if the instance `before` has a site, and if its virtual hosts and those of
  * `announce` are all declared for the service. Returns false if no control node responds. */
 bool hm_sites_are_declared(struct hm_client *client, const struct hm_instance_view *before,

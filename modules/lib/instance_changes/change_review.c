@@ -1,11 +1,13 @@
 #include "modules/lib/instance_changes/change_review.h"
 
-#include "core/service/availability_text.h"
+#include "core/service/refusals.h"
 #include "core/service/refusing_port.h"
 #include "core/service/tags/check_tag.h"
 #include "core/wire/instance_state_requests.h"
 #include "core/wire/route_requests.h"
+#include "core/wire/setting_review.h"
 #include "modules/lib/instance_changes/change_forecast.h"
+#include "modules/lib/instance_changes/loss_text.h"
 #include "modules/lib/output/show.h"
 
 #include <string.h>
@@ -50,6 +52,9 @@ struct hm_measurement {
     struct new_site *sites;
     size_t site_count;
     struct hm_buf routes_request;
+    bool needs_quorum;  /* the refusal ends if the control plane has no quorum */
+    bool awaits_review; /* of a replacement; that review is the forecast's last step */
+    struct hm_buf review_request;
 };
 
 /* ---- the instances of this host ---- */
@@ -63,6 +68,18 @@ struct hm_change_instance hm_change_selector(const struct hm_message *request,
     return (struct hm_change_instance){.service = request->announce.service,
                                        .port = request->announce.port,
                                        .address = report->addr};
+}
+
+void hm_review_put_instance(struct hm_buf *body, const struct hm_announce *announce)
+{
+    struct hm_service instance = {.name = announce->service,
+                                  .port = announce->port,
+                                  .tags = announce->tags,
+                                  .tags_count = announce->tags_count,
+                                  .vhosts = announce->vhosts,
+                                  .vhosts_count = announce->vhosts_count};
+    hm_put_u8(body, '\n');
+    hm_message_encode(body, &HM_MSG(host_config, .services = &instance, .services_count = 1));
 }
 
 bool hm_change_is_applied(const struct hm_message *reply)
@@ -184,18 +201,6 @@ bool hm_change_effect_is_undecided(const struct hm_change_effect *effect,
     return find_undecided(&effect->after, service) != nullptr;
 }
 
-static void describe_undecided(const struct hm_outage *undecided, struct hm_buf *out)
-{
-    hm_buf_append_text(out, "nginx keeps its rules from before the restore for ");
-    if (hm_name_is_vhost(undecided->vhost)) {
-        hm_buf_printf(out, "the site %.*s", HM_TEXT(undecided->vhost));
-    } else {
-        hm_buf_printf(out, "the split of %s", undecided->service.text);
-    }
-    hm_buf_append_text(out, ", so the effect on clients is unknown. Decide which rules apply: "
-                            "`hivemind doctor` prints the commands");
-}
-
 static bool may_be_false(const struct hm_change_effect *effect, const struct hm_name *service,
                          const struct hm_loss *loss)
 {
@@ -308,57 +313,6 @@ static void add_other_instances(struct hm_change_effect *effect,
     }
 }
 
-/* Appends how to undo the loss of a site's last instance. `announce` prints this advice too, so the
- * advice names the option that makes the difference. */
-static void advise_on_lost_site(const struct affected_service *service, struct hm_bytes vhost,
-                                struct hm_buf *out)
-{
-    const struct hm_site_instances *site = hm_service_availability_find(&service->before, vhost);
-    hm_buf_printf(out, "To restore the site, announce %s ", service->name.text);
-    if (site && site->traits & HM_SITE_DECLARED) {
-        hm_buf_append_text(out, "without --vhost");
-    } else {
-        hm_buf_printf(out, "with --vhost %.*s", HM_TEXT(vhost));
-    }
-}
-
-static bool is_drain(const struct hm_message *request)
-{
-    return request->kind == HM_MSG_change_instance && request->change_instance.what == HM_DRAIN;
-}
-
-/* Appends the command that ends exactly this drain. */
-static void advise_on_drain(const struct hm_change_instance *drain, struct hm_buf *out)
-{
-    hm_buf_append_text(out, "To end the drain, run `hivemind undrain");
-    if (drain->service.size) {
-        hm_put_u8(out, ' ');
-        hm_instance_selector_write(drain, out);
-    }
-    hm_put_u8(out, '`');
-}
-
-static void describe_loss(const struct hm_message *request, const struct affected_service *service,
-                          const struct hm_loss *loss, struct hm_buf *out)
-{
-    hm_buf_printf(out, "no instance of %s is left", service->name.text);
-    if (loss->vhost.size) {
-        hm_buf_printf(out, " for %.*s, so the site is unavailable", HM_TEXT(loss->vhost));
-    } else {
-        hm_buf_append_text(out, " for new clients, so the service is unavailable");
-    }
-    if (loss->cause == HM_CAUSE_DRAINED && is_drain(request)) {
-        hm_buf_printf(out, ": %s. ", hm_cause_text(loss->cause));
-        advise_on_drain(&request->change_instance, out);
-    } else if (loss->cause != HM_CAUSE_NO_INSTANCE) {
-        hm_buf_printf(out, ": %s. %s", hm_cause_text(loss->cause), hm_cause_remedy(loss->cause));
-    } else if (loss->vhost.size) {
-        hm_buf_append_text(out, ". ");
-        advise_on_lost_site(service, loss->vhost, out);
-    }
-    hm_put_u8(out, '\n');
-}
-
 static void add_own_instances(const struct hm_change_effect *effect,
                               struct affected_service *service)
 {
@@ -388,66 +342,47 @@ static bool is_listed_but_unhealthy(const struct hm_change_effect *effect,
                        !hm_split_excludes(split, instance->tags, instance->tags_count));
 }
 
-void hm_split_outage_describe(const struct hm_name *service, const struct hm_split *split,
-                              struct hm_bytes site, struct hm_bytes path, struct hm_buf *out)
-{
-    hm_buf_printf(out,
-                  "the change remains in effect, but %.*s%.*s is unavailable, because the split ",
-                  HM_TEXT(site.size ? site : hm_name_bytes(service)), HM_TEXT(path));
-    hm_split_describe(split, out);
-    hm_buf_printf(out,
-                  " lists none of its working instances. List their version with `hivemind split "
-                  "%s TAG=PERCENT..`, or run `hivemind split %s --clear`, or restore an instance "
-                  "with a listed tag",
-                  service->text, service->text);
-}
-
-static void describe_refusal(const struct affected_service *service, struct hm_bytes site,
-                             struct hm_bytes path, struct hm_buf *out)
-{
-    const char *name = service->name.text;
-    hm_buf_printf(
-        out,
-        "cannot change the instances of %s: %.*s%.*s would become unavailable, because the split ",
-        name, HM_TEXT(site.size ? site : hm_bytes_of_text("the service")), HM_TEXT(path));
-    hm_split_describe(&service->split, out);
-    hm_buf_printf(out,
-                  " would list none of its working instances. First add the new tag with "
-                  "`hivemind split %s ",
-                  name);
-    hm_split_describe(&service->split, out);
-    hm_buf_printf(
-        out, " TAG=0`, or run `hivemind split %s --clear`. If the other instances are previews",
-        name);
-}
-
 /* Sets the refusal of a forecast, or the outage of a measurement, for the first loss that a split
  * causes. `path` may be empty. */
 static void judge_loss(struct hm_change_effect *effect, const struct affected_service *service,
                        const struct hm_loss *loss, struct hm_bytes path)
 {
     if (!effect->guards_split || effect->refusal.size || effect->split_outage.size ||
-        loss->was_last_resort || !hm_cause_is_split(loss->cause)) {
+        !hm_loss_refuses(HM_REVIEWED_INSTANCE_CHANGE, loss)) {
         return;
     }
     if (effect->measurement->is_forecast) {
-        describe_refusal(service, loss->vhost, path, &effect->refusal);
+        hm_split_refusal_describe(&service->name, &service->split, loss->vhost, path,
+                                  &effect->refusal);
+        effect->measurement->needs_quorum =
+            !hm_loss_refuses_without_quorum(HM_REVIEWED_INSTANCE_CHANGE, loss);
     } else if (!is_listed_but_unhealthy(effect, &service->split)) {
         hm_split_outage_describe(&service->name, &service->split, loss->vhost, path,
                                  &effect->split_outage);
     }
 }
 
+static void find_reported_losses(const struct affected_service *service, struct hm_losses *out)
+{
+    HM_LOCAL(hm_losses, all);
+    hm_availability_losses(&service->before, &service->after, &all);
+    HM_EACH(all.items, all.count, loss) {
+        if (hm_loss_is_reported(loss)) {
+            HM_APPEND(out->items, out->count) = *loss;
+        }
+    }
+}
+
 static void add_losses(struct hm_change_effect *effect, const struct affected_service *service)
 {
     HM_LOCAL(hm_losses, losses);
-    hm_availability_losses(&service->before, &service->after, &losses);
+    find_reported_losses(service, &losses);
     hm_show_losses(&service->name, &losses, effect->losses);
     HM_EACH(losses.items, losses.count, loss) {
         if (may_be_false(effect, &service->name, loss)) {
             continue;
         }
-        describe_loss(effect->measurement->request, service, loss, &effect->warnings);
+        hm_loss_describe(effect->measurement->request, &service->name, loss, &effect->warnings);
         judge_loss(effect, service, loss, hm_bytes_of_text(""));
     }
 }
@@ -521,10 +456,7 @@ static void add_wildcard_loss(struct hm_change_effect *effect, const struct new_
         return;
     }
     hm_show_losses(&added->instance->service, &(struct hm_losses){&loss, 1}, effect->losses);
-    hm_buf_printf(
-        &effect->warnings,
-        "site %.*s takes precedence over a working wildcard, but is unavailable: %s. %s\n",
-        HM_TEXT(loss.vhost), hm_cause_text(loss.cause), hm_cause_remedy(loss.cause));
+    hm_wildcard_loss_describe(&loss, &effect->warnings);
 }
 
 /* ---- routes ---- */
@@ -543,9 +475,9 @@ static bool depends_on_routes(const struct affected_service *service)
     HM_LOCAL(hm_losses, routed);
     struct affected_service target = *service;
     note_route(&target);
-    hm_availability_losses(&service->before, &service->after, &known);
-    hm_availability_losses(&target.before, &target.after, &routed);
-    return service->route_loss.cause != HM_CAUSE_NONE || known.count != routed.count ||
+    find_reported_losses(service, &known);
+    find_reported_losses(&target, &routed);
+    return hm_loss_is_reported(&service->route_loss) || known.count != routed.count ||
            HM_FIND(known.items, known.count, loss,
                    loss->cause != routed.items[loss - known.items].cause ||
                        !hm_bytes_equal(loss->vhost, routed.items[loss - known.items].vhost));
@@ -562,7 +494,7 @@ static struct affected_service *take_target(const struct hm_change_effect *effec
 static void add_route_loss(struct hm_change_effect *effect, struct hm_bytes line)
 {
     const struct affected_service *target = take_target(effect, &line);
-    if (!target || target->route_loss.cause == HM_CAUSE_NONE ||
+    if (!target || !hm_loss_is_reported(&target->route_loss) ||
         may_be_false(effect, &target->name, &target->route_loss)) {
         return;
     }
@@ -573,11 +505,7 @@ static void add_route_loss(struct hm_change_effect *effect, struct hm_bytes line
     hm_show_losses(&target->name, &(struct hm_losses){&loss, 1}, effect->losses);
     json_object_set_new(json_array_get(effect->losses, json_array_size(effect->losses) - 1), "path",
                         hm_json_text(path));
-    const char *reason = loss.cause == HM_CAUSE_NO_INSTANCE ? "no instance without --vhost is left"
-                                                            : hm_cause_text(loss.cause);
-    hm_buf_printf(&effect->warnings, "the %s %.*s%.*s to service %s is unavailable: %s\n",
-                  path.size ? "route" : "login of", HM_TEXT(loss.vhost), HM_TEXT(path),
-                  target->name.text, reason);
+    hm_route_loss_describe(&target->name, &loss, path, &effect->warnings);
 }
 
 /* ---- the steps, from the last to the first ---- */
@@ -604,8 +532,7 @@ static void warn_undecided(struct hm_change_effect *effect)
 {
     HM_EACH(effect->after.outages, effect->after.outages_count, undecided) {
         if (effect->service.size || find_affected(effect->measurement, &undecided->service)) {
-            describe_undecided(undecided, &effect->warnings);
-            hm_put_u8(&effect->warnings, '\n');
+            hm_undecided_losses_describe(undecided, &effect->warnings);
             json_decref(effect->losses);
             effect->losses = nullptr;
         }
@@ -636,6 +563,30 @@ static void list_losses(struct hm_change_effect *effect, struct hm_bytes routes)
     warn_undecided(effect);
 }
 
+static void accept_review(struct hm_change_effect *effect, const struct hm_message *reply)
+{
+    effect->step = HM_EFFECT_STEP_IDLE;
+    if (reply->kind == HM_MSG_answer && reply->answer.status == HM_OK && reply->answer.data.size) {
+        hm_replacement_refusal_describe(&effect->measurement->request->announce, reply->answer.data,
+                                        &effect->refusal);
+    }
+}
+
+/* A control node reviews a replacement that all other steps have passed, even if a listing has
+ * failed. That node applies its own knowledge of the quorum, so no step follows. */
+static void enter_review_if_due(struct hm_change_effect *effect)
+{
+    struct hm_measurement *measurement = effect->measurement;
+    if (effect->step != HM_EFFECT_STEP_IDLE || effect->refusal.size || !measurement ||
+        !measurement->awaits_review) {
+        return;
+    }
+    measurement->awaits_review = false;
+    hm_buf_append_text(&measurement->review_request, effect->before.instances->host.text);
+    hm_review_put_instance(&measurement->review_request, &measurement->request->announce);
+    effect->step = HM_EFFECT_STEP_REVIEW;
+}
+
 /* A node can list instances without a quorum, but the operator could not change the split. */
 static void accept_quorum(struct hm_change_effect *effect, const struct hm_message *reply)
 {
@@ -647,7 +598,8 @@ static void accept_quorum(struct hm_change_effect *effect, const struct hm_messa
 
 static enum hm_effect_step step_after_losses(const struct hm_change_effect *effect)
 {
-    return effect->refusal.size ? HM_EFFECT_STEP_QUORUM : HM_EFFECT_STEP_IDLE;
+    bool checks_quorum = effect->refusal.size && effect->measurement->needs_quorum;
+    return checks_quorum ? HM_EFFECT_STEP_QUORUM : HM_EFFECT_STEP_IDLE;
 }
 
 static void accept_routes(struct hm_change_effect *effect, const struct hm_message *reply)
@@ -772,6 +724,7 @@ static void free_measurement(struct hm_measurement *measurement)
     hm_free(measurement->sites);
     hm_instance_pager_fini(&measurement->pager);
     hm_buf_fini(&measurement->routes_request);
+    hm_buf_fini(&measurement->review_request);
     hm_free(measurement);
 }
 
@@ -795,7 +748,8 @@ void hm_change_effect_start_forecast(struct hm_change_effect *effect,
     bool has_split = effect->before.instances_count && effect->before.instances->split.size;
     const struct hm_outage *undecided = find_undecided(&effect->before, &effect->service);
     effect->guards_split = effect->service.size > 0;
-    if (!effect->guards_split || (!has_split && !undecided)) {
+    bool is_announcement = request->kind == HM_MSG_announce;
+    if (!effect->guards_split || (!has_split && !undecided && !is_announcement)) {
         return;
     }
     start_measurement(effect, request);
@@ -805,17 +759,16 @@ void hm_change_effect_start_forecast(struct hm_change_effect *effect,
     if (!has_changed_instance(effect, &effect->service)) {
         return; /* renewing a TTL must stay cheap */
     }
+    effect->measurement->awaits_review = is_announcement;
     if (undecided) {
-        hm_buf_printf(&effect->refusal,
-                      "cannot change the instances of %s: ", effect->service.text);
-        describe_undecided(undecided, &effect->refusal);
-        hm_buf_append_text(&effect->refusal, ". To proceed without a decision");
+        hm_undecided_refusal_describe(&effect->service, undecided, &effect->refusal);
         effect->step = HM_EFFECT_STEP_QUORUM;
-    } else if (edits_config || is_drain(request)) {
+    } else if (has_split && (edits_config || hm_change_is_drain(request))) {
         compare_listings(effect);
-    } else {
+    } else if (has_split) {
         effect->step = HM_EFFECT_STEP_FIXED;
     }
+    enter_review_if_due(effect);
 }
 
 void hm_change_effect_start_after(struct hm_change_effect *effect, const struct hm_message *request,
@@ -854,6 +807,11 @@ bool hm_change_effect_next_query(const struct hm_change_effect *effect, struct h
     case HM_EFFECT_STEP_QUORUM:
         *query = HM_MSG(control_query);
         return true;
+    case HM_EFFECT_STEP_REVIEW:
+        *query = HM_MSG(
+            role_call, .role = hm_name_of("control"), .number = HM_REPLACEMENT_REVIEW_REQUEST,
+            .body = hm_buf_view(&measurement->review_request), .timeout_ms = ROLE_TIMEOUT_MS);
+        return true;
     default:
         return false;
     }
@@ -883,9 +841,13 @@ void hm_change_effect_accept(struct hm_change_effect *effect, const struct hm_me
     case HM_EFFECT_STEP_QUORUM:
         accept_quorum(effect, reply);
         break;
+    case HM_EFFECT_STEP_REVIEW:
+        accept_review(effect, reply);
+        break;
     case HM_EFFECT_STEP_IDLE:
         break;
     }
+    enter_review_if_due(effect);
 }
 
 void hm_change_effect_fini(struct hm_change_effect *effect)

@@ -25,6 +25,7 @@ enum hm_effect_step {
     HM_EFFECT_STEP_WILDCARDS,
     HM_EFFECT_STEP_ROUTES,
     HM_EFFECT_STEP_QUORUM,
+    HM_EFFECT_STEP_REVIEW,
 };
 
 /* A zeroed struct is an unknown effect. */
@@ -54,13 +55,12 @@ struct hm_change_effect {
 
 /* Starts to record this host's instances of `service` before the change. */
 void hm_change_effect_start_before(struct hm_change_effect *effect, const struct hm_name *service);
-/* Starts to determine whether `request`, which has not been sent, would make a working service,
- * site or route unavailable because of a split. The request is an announcement, a drain or a
- * withdrawal, and must stay valid during the queries. `edits_config`: the caller also changes the
- * instances in the node's configuration. While nginx keeps other rules for the service after a
- * restore, every change of an existing instance is refused. A drain of the whole machine is never
- * refused, and neither is a request while a listing fails, or while the split cannot be changed for
- * lack of a quorum. */
+/* Starts to determine whether `request`, which has not been sent, would cause a loss that refuses
+ * the request (core/service/refusals.def). The request is an announcement, a drain or a withdrawal,
+ * and must stay valid during the queries. `edits_config`: the caller also changes the instances in
+ * the node's configuration. While nginx keeps other rules for the service after a restore, and
+ * there is a quorum, every change of an existing instance is refused. A drain of the whole machine
+ * is never refused, and a query that fails refuses nothing. */
 void hm_change_effect_start_forecast(struct hm_change_effect *effect,
                                      const struct hm_message *request, bool edits_config);
 /* Starts to determine the losses after the node has answered `request`, an announce or
@@ -80,12 +80,11 @@ void hm_change_effect_fini(struct hm_change_effect *effect);
 [[nodiscard]] bool hm_change_effect_is_undecided(const struct hm_change_effect *effect,
                                                  const struct hm_name *service);
 
-/* Appends the error of a change that has left a service, or its site or route, with only unlisted
- * working instances. `site` and `path` may be empty. */
-void hm_split_outage_describe(const struct hm_name *service, const struct hm_split *split,
-                              struct hm_bytes site, struct hm_bytes path, struct hm_buf *out);
 /* Returns true if the host has made the change, whether or not the cluster has confirmed it. */
 bool hm_change_is_applied(const struct hm_message *reply);
 /* Returns the instances that `request` changes, as the service, port and address of the result. */
 struct hm_change_instance hm_change_selector(const struct hm_message *request,
                                              const struct hm_change_report *report);
+/* Appends the instance that a review examines to the first line of its body
+ * (core/wire/setting_review.h). */
+void hm_review_put_instance(struct hm_buf *body, const struct hm_announce *announce);

@@ -2,8 +2,10 @@
 
 #include "core/base/memory.h"
 #include "core/conf/networks.h"
-#include "core/node/catalog/module_hosts.h"
 #include "core/node/module_sites.h"
+#include "core/private_api/availability_calls.h"
+#include "core/private_api/log_state_calls.h"
+#include "core/service/refusals.h"
 #include "core/state/membership/feature_hold.h"
 #include "core/state/sites/declared_guards.h"
 #include "core/state/sites/declared_sites.h"
@@ -19,10 +21,8 @@
 
 /* No further virtual host is reviewed after this many bytes of the reply. */
 #define REPLY_BYTES_MAX 4096u
-/* A review ends after this many losses, declarations or compared names. */
-#define LOSSES_MAX       4u
-#define DECLARATIONS_MAX 4096u
-#define COMPARISONS_MAX  1000000u
+/* The review of a replacement names at most this many sites and routes. */
+#define LOSSES_MAX 4u
 
 /* ---- the names of an instance ---- */
 
@@ -144,101 +144,69 @@ static void list_inherited_rules(const struct hm_records *records,
 
 /* ---- replacements ---- */
 
-struct replacement {
-    const struct hm_name *host;
-    const struct hm_service *next;
-    bool has_previous;
-    struct hm_instance_scope previous;
-    struct hm_instance_scope *remaining; /* `next`, and the other instances of the service */
-    size_t remaining_count;
-    size_t declarations;
-    size_t comparisons;
-    size_t losses;
-};
-
-static bool is_same_instance(const struct hm_service *a, const struct hm_service *b)
+static bool is_refusal(const struct hm_module_ctx *ctx, enum hm_reviewed_change change,
+                       const struct hm_loss *loss)
 {
-    const struct hm_addr first = hm_tags_address(a->tags, a->tags_count);
-    const struct hm_addr second = hm_tags_address(b->tags, b->tags_count);
-    return a->port == b->port && hm_addr_equal(&first, &second);
-}
-
-static void add_instance(void *context, const struct hm_module_instance *visited)
-{
-    struct replacement *replacement = context;
-    const struct hm_service *instance = hm_module_hosts_service(visited);
-    const struct hm_instance_scope scope = hm_service_scope(instance, true);
-    if (hm_name_equal_nocase(visited->host, replacement->host) &&
-        is_same_instance(instance, replacement->next)) {
-        replacement->has_previous = true;
-        replacement->previous = scope;
-    } else {
-        HM_APPEND(replacement->remaining, replacement->remaining_count) = scope;
+    if (hm_module_has_quorum(ctx)) {
+        return hm_loss_refuses(change, loss);
     }
+    return hm_loss_refuses_without_quorum(change, loss);
 }
 
-static bool loses_last_instance(struct replacement *replacement,
-                                const struct hm_destination *destination)
+/* Listings show neither allowlists nor a declared site without instances, so the requester can miss
+ * a loss that leaves only unlisted instances. If the split does not list the replacement itself,
+ * the requester decides, because only the host knows whether its configuration keeps the tags. */
+static bool refuses_replacement(const struct hm_module_ctx *ctx, const struct hm_loss *loss,
+                                bool is_listed)
 {
-    if (!hm_instance_serves(&replacement->previous, destination)) {
-        return false;
-    }
-    HM_EACH(replacement->remaining, replacement->remaining_count, scope) {
-        replacement->comparisons += 1 + scope->vhost_count;
-        if (hm_instance_serves(scope, destination)) {
-            return false;
-        }
-    }
-    return true;
+    return is_refusal(ctx, HM_REVIEWED_REPLACEMENT, loss) ||
+           (is_listed && is_refusal(ctx, HM_REVIEWED_INSTANCE_CHANGE, loss));
 }
 
-static bool is_exhausted(const struct replacement *replacement)
+/* Appends the name of a loss, and for a route the first prefix that needs the service. */
+static void name_target(const struct hm_records *records, const struct hm_name *service,
+                        const struct hm_loss *loss, struct hm_buf *out)
 {
-    return replacement->losses == LOSSES_MAX || replacement->declarations == DECLARATIONS_MAX ||
-           replacement->comparisons > COMPARISONS_MAX;
-}
-
-static void list_losses(const struct hm_records *records, struct replacement *replacement,
-                        enum hm_site_use use, struct hm_buf *out)
-{
-    const struct hm_name service = hm_name_lower(&replacement->next->name);
-    struct hm_range sites = hm_site_uses_of(records, &service, use);
-    for (size_t i = sites.first; i < sites.end && !is_exhausted(replacement); i++) {
-        HM_LOCAL(hm_arena, arena);
-        struct hm_bytes name = hm_site_use_name(records->items[i]->key);
-        const struct hm_name_rules rules = hm_site_rules_of(records, name, &service, &arena);
-        const struct hm_destination destination = hm_name_rules_destination(&rules, &service);
-        bool is_route = destination.name.size == 0;
-        replacement->declarations++;
-        /* A route to the site's own service has the instances of the site. */
-        if (is_route != (use == HM_SITE_USE_ROUTE) ||
-            !loses_last_instance(replacement, &destination)) {
-            continue;
-        }
-        hm_buf_printf(out, "%s%.*s", replacement->losses++ ? ", " : "", HM_TEXT(name));
-        struct hm_bytes prefix;
-        if (is_route &&
-            hm_site_next_dependent_prefix(&rules.site, &service, &(size_t){0}, &prefix)) {
-            hm_buf_append(out, prefix.data, prefix.size);
-        }
+    HM_LOCAL(hm_arena, arena);
+    struct hm_declared_name declared;
+    struct hm_bytes prefix;
+    hm_buf_append(out, loss->vhost.data, loss->vhost.size);
+    if (loss->target == HM_TARGET_ROUTE &&
+        hm_declared_name_find(records, loss->vhost, &arena, &declared) &&
+        hm_site_next_dependent_prefix(&declared.site, service, &(size_t){0}, &prefix)) {
+        hm_buf_append(out, prefix.data, prefix.size);
     }
 }
 
 static void review_replacement(const struct hm_module_ctx *ctx, const struct hm_name *host,
                                const struct hm_service *next, struct hm_buf *out)
 {
+    HM_LOCAL(hm_service_availability, before);
+    HM_LOCAL(hm_service_availability, after);
+    HM_LOCAL(hm_losses, losses);
     const struct hm_records *records = hm_module_records(ctx);
-    struct replacement replacement = {.host = host, .next = next};
-    if (!hm_service_is_declared(records, &next->name)) {
+    const struct hm_name service = hm_name_lower(&next->name);
+    if (!hm_service_is_declared(records, &service)) {
         return;
     }
-    HM_APPEND(replacement.remaining, replacement.remaining_count) = hm_service_scope(next, true);
-    hm_module_instances(ctx, &next->name, add_instance, &replacement);
-    if (replacement.has_previous) {
-        list_losses(records, &replacement, HM_SITE_USE_SITE, out);
-        list_losses(records, &replacement, HM_SITE_USE_ROUTE, out);
+    const struct hm_record *record =
+        hm_records_of(records, HM_SCOPE_SPLITS, hm_name_bytes(&service));
+    struct hm_split split = {};
+    if (record) {
+        (void)hm_split_read(record->value, &split, nullptr);
     }
-    hm_free(replacement.remaining);
+    hm_module_evaluate_split(ctx, &service, &split, &before);
+    hm_module_evaluate_replacement(ctx, host, next, &split, &after);
+    hm_availability_losses(&before, &after, &losses);
+    bool is_listed = !hm_split_excludes(&split, next->tags, next->tags_count);
+    size_t count = 0;
+    HM_EACH(losses.items, losses.count, loss) {
+        if (count < LOSSES_MAX && refuses_replacement(ctx, loss, is_listed)) {
+            hm_buf_append_text(out, count ? ", " : "");
+            name_target(records, &service, loss, out);
+            count++;
+        }
+    }
 }
 
 /* ---- requests ---- */

@@ -310,17 +310,9 @@ static struct hm_instance_group *find_group(struct grouping *grouping,
 
 static enum hm_readiness rate_instance(const struct hm_service *instance)
 {
-    switch (hm_condition_of(instance, false, false)) {
-    case HM_CONDITION_DRAINING:
-    case HM_CONDITION_CLOSED:
-        return HM_READINESS_STOPPED;
-    case HM_CONDITION_WAITING:
-        return HM_READINESS_STARTING;
-    case HM_CONDITION_FAILING:
-        return HM_READINESS_DOUBTFUL;
-    default:
-        return hm_service_refuses(instance) ? HM_READINESS_DOUBTFUL : HM_READINESS_SERVING;
-    }
+    const enum hm_readiness readiness = hm_readiness_of(hm_condition_of(instance, false, false));
+    bool is_refusing = readiness == HM_READINESS_SERVING && hm_service_refuses(instance);
+    return is_refusing ? HM_READINESS_DOUBTFUL : readiness;
 }
 
 static void add_tally(struct hm_instance_tally *sum, struct hm_instance_tally tally)

@@ -1,5 +1,6 @@
 #include "modules/sites/declared/site_comparison.h"
 
+#include "core/service/refusals.h"
 #include "modules/sites/declared/page_comparison.h"
 
 #define ROOT hm_bytes_of_text("/")
@@ -109,6 +110,14 @@ static void report_vacancy(struct hm_compared_sites *sites, enum hm_site_effect_
     }
 }
 
+static enum hm_loss_target target_of(const struct hm_compared_name *name, struct hm_bytes path)
+{
+    if (!hm_text_is(path, "/")) {
+        return HM_TARGET_ROUTE;
+    }
+    return is_declared(name->rules[HM_AFTER]) ? HM_TARGET_DECLARED_SITE : HM_TARGET_UNDECLARED_SITE;
+}
+
 /* Reports an outage, or else a warning, if no instance takes the clients of "/" or of the prefix of
  * a route. */
 static void check_instances(struct hm_compared_sites *sites, const struct hm_compared_name *name,
@@ -129,7 +138,9 @@ static void check_instances(struct hm_compared_sites *sites, const struct hm_com
     if (readiness < old_readiness) {
         /* A pipeline must not fail because it is faster than the first health check, and a check
          * can be wrong. */
-        bool is_outage = readiness <= HM_READINESS_STOPPED;
+        const struct hm_loss loss = {.target = target_of(name, path),
+                                     .codes = hm_readiness_loss_codes(old_readiness, readiness)};
+        bool is_outage = hm_loss_refuses(HM_REVIEWED_SITE_CHANGE, &loss);
         report_vacancy(sites, is_outage ? HM_SITE_EFFECT_OUTAGE : HM_SITE_EFFECT_NO_INSTANCE, name,
                        &after, readiness);
         return;

@@ -4,6 +4,7 @@
  * No I/O. */
 #pragma once
 
+#include "core/service/availability.h"
 #include "core/state/sites/site_preview.h"
 #include "modules/sites/declared/site_paths.h"
 
@@ -42,15 +43,6 @@ enum hm_site_vacancy {
     HM_SITE_VACANCY_UNLISTED,    /* likewise, and the split excludes an instance that runs */
     HM_SITE_VACANCY_STARTING,    /* HM_READINESS_STARTING */
     HM_SITE_VACANCY_DOUBTFUL,    /* HM_READINESS_DOUBTFUL */
-};
-
-/* The state of the best among some instances, worst first. */
-enum hm_readiness {
-    HM_READINESS_ABSENT,   /* there is no instance */
-    HM_READINESS_STOPPED,  /* the instance is drained or unlisted, or its port has closed */
-    HM_READINESS_STARTING, /* its health check has not passed yet */
-    HM_READINESS_DOUBTFUL, /* it takes clients, but its check fails, or its port refuses */
-    HM_READINESS_SERVING,
 };
 
 /* A zeroed struct stands for no instance. */

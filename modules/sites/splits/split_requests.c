@@ -1,7 +1,7 @@
 #include "modules/sites/splits/split_requests.h"
 
 #include "core/private_api/availability_calls.h"
-#include "core/service/availability.h"
+#include "core/service/refusals.h"
 #include "core/service/traffic_split.h"
 #include "core/state/sites/declared_sites.h"
 #include "modules/lib/output/show.h"
@@ -113,7 +113,7 @@ static void show_route_losses(const struct hm_module_ctx *ctx, const struct hm_n
     }
 }
 
-enum loss_kinds : uint8_t { ALL_LOSSES, WORKING_SITES };
+enum loss_kinds : uint8_t { ALL_LOSSES, REFUSING_LOSSES };
 
 /* Returns what becomes unavailable if the split `to` replaces the split `from`. */
 static json_t *list_losses(const struct hm_module_ctx *ctx, const struct hm_name *service,
@@ -129,11 +129,11 @@ static json_t *list_losses(const struct hm_module_ctx *ctx, const struct hm_name
     hm_availability_losses(&before, &after, &losses);
     for (size_t i = 0; i < losses.count && json_array_size(list) < LOSSES_MAX; i++) {
         struct hm_loss *loss = &losses.items[i];
-        if (kinds == WORKING_SITES && loss->was_last_resort) {
+        if (!hm_loss_is_reported(loss) ||
+            (kinds == REFUSING_LOSSES && !hm_loss_refuses(HM_REVIEWED_SPLIT, loss))) {
             continue;
         }
-        const struct hm_site_instances *site = hm_service_availability_find(&before, loss->vhost);
-        if (site && site->role == HM_SITE_ROLE_ROUTE) {
+        if (loss->target == HM_TARGET_ROUTE) {
             show_route_losses(ctx, service, loss, list);
         } else {
             hm_show_losses(service, &(struct hm_losses){loss, 1}, list);
@@ -149,7 +149,7 @@ static enum hm_status check_sites(const struct hm_module_ctx *ctx,
                                   const struct split_change *change, struct hm_buf *why)
 {
     json_auto_t *losses =
-        list_losses(ctx, &change->service, &change->previous, &change->split, WORKING_SITES);
+        list_losses(ctx, &change->service, &change->previous, &change->split, REFUSING_LOSSES);
     const json_t *first = json_array_get(losses, 0);
     if (!first) {
         return HM_OK;
@@ -174,7 +174,7 @@ static void describe_effect(const struct hm_module_ctx *ctx, const struct split_
     json_object_set_new(out, "losses",
                         list_losses(ctx, service, &change->previous, &change->split, ALL_LOSSES));
     json_auto_t *undo_losses =
-        list_losses(ctx, service, &change->split, &change->previous, WORKING_SITES);
+        list_losses(ctx, service, &change->split, &change->previous, REFUSING_LOSSES);
     json_object_set_new(out, "undo_needs_force", json_boolean(json_array_size(undo_losses) > 0));
 }
 

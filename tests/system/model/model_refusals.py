@@ -1,10 +1,10 @@
-"""Which changes need --force, according to "What commands refuse" in sites.md."""
+"""Which changes need --force, according to "What commands refuse" in sites.md and "Refused changes" in availability.md."""
 
 import typing
 
 from model_balancing import Pool
 from model_names import DOMAINS, GUEST, INTERNET, LOGIN_SERVICE, OFFICE, PASSWORD_LOGIN, WILDCARD, domain_of, matching_sites
-from model_reports import cause_of, list_routes, losses
+from model_reports import cause_of, list_routes, losses, sites_of
 from model_routing import (Router, backend_path, canonical_spelling, find_entry, find_option, find_redirect, find_route, find_service,
                            find_guards, guarding_routes, has_prefix, is_closed_by_guards, is_on_allowlists, needed_logins, route_allowlists)
 from model_rules import NOBODY, Registration, get_option, login_of
@@ -153,9 +153,15 @@ def is_announcement_refused(before, after, instance):
     return is_replacement and any(site in after.committed.declared for site, _ in emptied_entries(before, after, needs_login_service=False))
 
 
+def takes_declared_site_down(before, forecast, service):
+    """Whether a working declared site or route becomes unavailable, with a cause other than the split."""
+    sites = [site for site in sites_of(before, service) if site in before.committed.declared]
+    sites += [site for site, route in list_routes(before) if route.target == service]
+    return any(cause_of(before, service, site) == "none" and cause_of(forecast, service, site) not in ("none", *SPLIT_CAUSES) for site in sites)
+
+
 def is_refused_for_split(before, after, service):
-    """Whether a working service, site or route becomes unavailable because of the split ("Commands that take a site down" in
-    availability.md)."""
+    """Whether a working service, site or route becomes unavailable because of the split."""
     subjects = [(site, cause) for _, site, cause in losses(before, after, [service]) if not site or site in before.committed.owners]
     subjects += [(site, cause_of(after, service, site)) for site, route in list_routes(before) if route.target == service]
     return any(cause in SPLIT_CAUSES and cause_of(before, service, site) == "none" for site, cause in subjects)

@@ -29,7 +29,8 @@ import shlex
 import model_exemptions as exemptions
 from model_balancing import is_split_accepted
 from model_names import CONSUL_HOSTS, INTRUDER
-from model_refusals import has_alias_without_login, has_conflicting_aliases, is_announcement_refused, is_refused_for_split
+from model_refusals import (has_alias_without_login, has_conflicting_aliases, is_announcement_refused, is_refused_for_split,
+                            takes_declared_site_down)
 from model_rules import PUBLIC, Declaration, Registration, Route
 
 # The options of `announce` that affect neither routing nor access.
@@ -181,7 +182,7 @@ def apply_announcement(state, step):
         forecast = copy.deepcopy(state)
         forecast.registrations[instance.key] = previous._replace(tags=instance.tags, vhosts=instance.vhosts, internal=instance.internal)
         forecast.publish(instance.host)
-        step.is_refused |= is_refused_for_split(state, forecast, instance.service)
+        step.is_refused |= is_refused_for_split(state, forecast, instance.service) or takes_declared_site_down(state, forecast, instance.service)
     if not step.is_refused:
         state.announce(instance)
 

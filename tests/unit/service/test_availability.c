@@ -1,5 +1,6 @@
 /* The definition of availability. */
 #include "core/service/availability_text.h"
+#include "core/service/refusals.h"
 #include "core/service/site_settings.h"
 #include "tests/unit/test.h"
 
@@ -124,6 +125,9 @@ TEST(losses_include_only_what_was_available_before)
         hm_service_availability_grant(&before.service, hm_bytes_of_text("b"), 0);
         hm_availability_losses(&before.service, &after.service, &losses);
         HM_EACH(losses.items, losses.count, loss) {
+            if (!hm_loss_is_reported(loss)) {
+                continue;
+            }
             hm_buf_append(&text, loss->vhost.data, loss->vhost.size);
             hm_buf_printf(&text, ":%s ", hm_cause_name(loss->cause));
         }
@@ -142,4 +146,92 @@ TEST(a_route_is_lost_with_the_last_instance_without_a_virtual_host)
     hm_availability_losses(&before.service, &after.service, &losses);
     assert_int_equal(losses.count, 1);
     assert_true(hm_text_is(losses.items->vhost, "shop"));
+}
+
+/* Returns the loss of the name "shop", which has this role, under the split v1=100. */
+static struct hm_loss find_loss(const char *old, const char *left, enum hm_site_role role)
+{
+    HM_LOCAL(example, before);
+    HM_LOCAL(example, after);
+    HM_LOCAL(hm_losses, losses);
+    read_example(old, "v1=100", &before);
+    read_example(left, "v1=100", &after);
+    hm_service_availability_declare(&before.service, hm_bytes_of_text("shop"), role);
+    hm_service_availability_declare(&after.service, hm_bytes_of_text("shop"), role);
+    hm_availability_losses(&before.service, &after.service, &losses);
+    const struct hm_loss *found = HM_FIND(losses.items, losses.count, loss, loss->vhost.size > 0);
+    struct hm_loss loss = found ? *found : (struct hm_loss){};
+    loss.vhost = (struct hm_bytes){};
+    return loss;
+}
+
+/* Appends the changes that the loss refuses; in upper case, if a missing quorum changes nothing. */
+static void list_refused_changes(const struct hm_loss *loss, struct hm_buf *out)
+{
+    static const char *const names[][2] = {
+        [HM_REVIEWED_INSTANCE_CHANGE] = {"drain ", "DRAIN "},
+        [HM_REVIEWED_REPLACEMENT] = {"replace ", "REPLACE "},
+        [HM_REVIEWED_SPLIT] = {"split ", "SPLIT "},
+        [HM_REVIEWED_SITE_CHANGE] = {"site ", "SITE "},
+        [HM_REVIEWED_HOST_STOP] = {"stop ", "STOP "},
+    };
+    for (enum hm_reviewed_change change = 0; change < HM_COUNT(names); change++) {
+        if (hm_loss_refuses(change, loss)) {
+            hm_buf_append_text(out, names[change][hm_loss_refuses_without_quorum(change, loss)]);
+        }
+    }
+}
+
+TEST(the_remaining_instance_decides_the_codes_and_the_refusals)
+{
+    static const struct {
+        const char *before, *after;
+        unsigned codes;
+        const char *refused;
+    } rows[] = {
+        {"healthy v1", "healthy v1", 0, ""},
+        {"healthy v1", "suspect v1", 0, ""},
+        {"healthy v1", "braked v1", HM_LOSS_DOWN, "replace SPLIT STOP "},
+        {"healthy v1", "failing v1", HM_LOSS_DOWN, "replace SPLIT STOP "},
+        {"healthy v1", "waiting v1", HM_LOSS_DOWN, "replace SPLIT STOP "},
+        {"healthy v1", "closed v1", HM_LOSS_DOWN | HM_LOSS_STOPPED, "replace SPLIT SITE STOP "},
+        {"healthy v1", "draining v1", HM_LOSS_DOWN | HM_LOSS_STOPPED, "replace SPLIT SITE STOP "},
+        {"healthy v1", "healthy v2", HM_LOSS_DOWN | HM_LOSS_STOPPED, "drain SPLIT SITE STOP "},
+        {"healthy v1", "healthy v1 @preview", HM_LOSS_DOWN | HM_LOSS_STOPPED | HM_LOSS_EMPTIED,
+         "REPLACE SPLIT SITE STOP "},
+        {"failing v1", "waiting v1", HM_LOSS_LAST_RESORT, ""},
+        {"failing v1", "draining v1", HM_LOSS_LAST_RESORT | HM_LOSS_STOPPED, "SITE "},
+        {"waiting v1", "closed v1", HM_LOSS_STOPPED, "SITE "},
+        {"draining v1", "closed v1", 0, ""},
+        {"draining v1", "draining v1 @preview", HM_LOSS_EMPTIED, "REPLACE SITE "},
+    };
+    static const enum hm_site_role roles[] = {HM_SITE_ROLE_SITE, HM_SITE_ROLE_ROUTE};
+    HM_EACH(rows, HM_COUNT(rows), row) {
+        HM_EACH(roles, HM_COUNT(roles), role) {
+            HM_LOCAL(hm_buf, refused);
+            const struct hm_loss loss = find_loss(row->before, row->after, *role);
+            list_refused_changes(&loss, &refused);
+            assert_int_equal(loss.codes, row->codes);
+            assert_string_equal(hm_buf_text(&refused), row->refused);
+        }
+        assert_int_equal(find_loss(row->before, row->after, HM_SITE_ROLE_REDIRECT).codes, 0);
+    }
+}
+
+TEST(a_route_is_reported_only_while_its_service_works)
+{
+    const struct hm_loss alone = find_loss("healthy v1", "healthy v1 @preview", HM_SITE_ROLE_ROUTE);
+    const struct hm_loss implied = find_loss("healthy v1", "", HM_SITE_ROLE_ROUTE);
+    assert_int_equal(alone.codes, implied.codes);
+    assert_true(hm_loss_is_reported(&alone));
+    assert_false(hm_loss_is_reported(&implied));
+}
+
+TEST(a_replacement_may_end_an_undeclared_site)
+{
+    const struct hm_loss loss = {.target = HM_TARGET_UNDECLARED_SITE,
+                                 .codes = HM_LOSS_DOWN | HM_LOSS_STOPPED | HM_LOSS_EMPTIED,
+                                 .cause = HM_CAUSE_NO_INSTANCE};
+    assert_false(hm_loss_refuses(HM_REVIEWED_REPLACEMENT, &loss));
+    assert_true(hm_loss_refuses(HM_REVIEWED_SITE_CHANGE, &loss));
 }

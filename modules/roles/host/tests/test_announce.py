@@ -169,7 +169,7 @@ def test_a_replacement_needs_force_to_take_the_last_instance_from_a_declared_sit
                               ("announce shop 8080 --vhost shop.example --internal", "shop.example."),
                               ("announce api 8081 --vhost api.example", "shop.example/api.")):
             done = node.cli(command)
-            assert done.returncode == 1 and f"no instance would remain for {loss}" in done.stderr, done
+            assert done.returncode == 1 and f"no working instance would remain for {loss}" in done.stderr, done
         assert [(one["vhosts"], one["tags"]) for one in node.json("services")] == [([], []), (["shop.example"], [])]
         expect_report(node, "announce api 8082", "OK")
         expect_report(node, "announce api 8081 --vhost api.example", "OK")

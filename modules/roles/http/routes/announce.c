@@ -79,8 +79,9 @@ static const struct hm_conf_key announce_keys[] = {
     {"backup", HM_CONF_FLAG, .fallback = "false",
      .help = "use this instance in nginx and DNS only while no other instance is healthy"},
     {"force", HM_CONF_FLAG, .fallback = "false",
-     .help = "replace a registration even if a service, site or route becomes unavailable because "
-             "of a traffic split. Otherwise such a request gets status 409"},
+     .help = "replace a registration even if a declared site or route loses its last working "
+             "instance, or if a service, site or route becomes unavailable because of a traffic "
+             "split. Otherwise such a request gets status 409"},
     {"wait", HM_CONF_DURATION, .fallback = "5s", .min = 1, .max = 50000,
      .help = "how long to wait until DNS servers and nginx serve the change"},
 };
