@@ -119,14 +119,6 @@ void hm_split_write_command(const char *service, const struct hm_split *split, b
     hm_split_describe(split, out);
 }
 
-struct hm_message hm_split_query(const struct hm_name *service, uint32_t timeout_ms,
-                                 struct hm_arena *arena)
-{
-    const struct hm_name key = hm_name_lower(service);
-    return HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SPLIT_REQUEST_GET,
-                  .timeout_ms = timeout_ms, .body = hm_arena_copy(arena, hm_name_bytes(&key)));
-}
-
 bool hm_split_excludes(const struct hm_split *split, const struct hm_label *tags, uint32_t count)
 {
     return split->count && !HM_FIND(split->shares, split->count, share,

@@ -19,7 +19,8 @@ enum hm_split_request {
      * the protocol (split_protocols.h). */
     HM_SPLIT_REQUEST_SET = 1,
     HM_SPLIT_REQUEST_LIST, /* returns the JSON of GET /splits */
-    /* Body: the key of a record. Returns its value, which is empty if there is no split. */
+    /* Body: the key of a record. Returns its value, which is empty if there is no split. Only
+     * `announce` of release 3.0 sends this request. */
     HM_SPLIT_REQUEST_GET,
 };
 
@@ -51,10 +52,6 @@ void hm_split_describe(const struct hm_split *split, struct hm_buf *out);
 /* Appends the shell command that gives a service this split, or ends its split. */
 void hm_split_write_command(const char *service, const struct hm_split *split, bool is_forced,
                             struct hm_buf *out);
-
-/* Returns the request for the split of a service, which points into `arena`. */
-struct hm_message hm_split_query(const struct hm_name *service, uint32_t timeout_ms,
-                                 struct hm_arena *arena);
 
 /* Returns true if the split is not empty, and lists none of an instance's tags. */
 bool hm_split_excludes(const struct hm_split *split, const struct hm_label *tags, uint32_t count);

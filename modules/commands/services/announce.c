@@ -29,7 +29,6 @@
 
 #define TTL_S_MAX (7 * 24 * 3600)
 #define LOOP_MS   1000
-#define HINT_MS   1000u /* timeout of queries that only serve a hint */
 
 enum {
     KEY_WEIGHT = 0x200,
@@ -362,17 +361,6 @@ static bool has_role(const struct hm_change_report *report, const char *role)
                    hm_name_is(&serving->role, role) && serving->total) != NULL;
 }
 
-/* True if no other host announces the service. Another host may have given the service its virtual
- * host. */
-static bool is_alone(struct hm_invocation *invocation, const struct hm_name *service)
-{
-    struct hm_message reply;
-    const struct hm_message query =
-        HM_MSG(instances_page_query, .services = &(struct hm_label){*service}, .services_count = 1);
-    return hm_hint_query(&invocation->client, &query, HM_MSG_instances_reply, &reply) &&
-           reply.instances_reply.instances_count == 1;
-}
-
 /* Returns true if a declared site or route leads to a service whose instances have no virtual host.
  */
 static bool is_declared_target(struct hm_invocation *invocation, const struct hm_name *service)
@@ -385,9 +373,12 @@ static bool is_declared_target(struct hm_invocation *invocation, const struct hm
            reply.instances_reply.instances_count > 0;
 }
 
-static void hint_at_site(struct hm_invocation *invocation, const struct hm_name *service)
+/* Another host may have given the service its virtual host, so only a single instance gets the
+ * hint. */
+static void hint_at_site(struct hm_invocation *invocation, struct hm_announce_listings *listings)
 {
-    if (is_alone(invocation, service) && !is_declared_target(invocation, service)) {
+    if (hm_announce_listings_of_service(listings)->instances_count == 1 &&
+        !is_declared_target(invocation, &listings->service)) {
         puts("  to publish the service through nginx, declare a site: see `hivemind help "
              "declared-sites`");
     }
@@ -432,16 +423,10 @@ static void warn_loop(const struct hm_announce *announce, const struct hm_addr *
 }
 
 /* An unlisted instance is usual before a canary, but must not be mistaken for a live one. */
-static void note_split(struct hm_invocation *invocation, const struct hm_announce *announce)
+static void note_split(struct hm_announce_listings *listings, const struct hm_announce *announce)
 {
-    HM_LOCAL(hm_arena, arena);
-    const struct hm_message query = hm_split_query(
-        &announce->service, hm_min(invocation->client.timeout_ms / 2, HINT_MS), &arena);
-    struct hm_message reply;
-    struct hm_split split;
-    if (hm_hint_query(&invocation->client, &query, HM_MSG_answer, &reply) &&
-        hm_split_read(reply.answer.data, &split, NULL) &&
-        hm_split_excludes(&split, announce->tags, announce->tags_count)) {
+    const struct hm_split split = hm_announce_listings_split(listings);
+    if (hm_split_excludes(&split, announce->tags, announce->tags_count)) {
         printf("  nginx sends no requests to this instance until `hivemind split %s` lists one of "
                "its tags\n",
                announce->service.text);
@@ -461,19 +446,15 @@ static bool has_other_sites(const struct hm_instance_view *one,
 }
 
 /* Warns if another machine announces the same service name with different virtual hosts. */
-static void warn_mixed(struct hm_invocation *invocation, const struct hm_announce *announce,
+static void warn_mixed(struct hm_announce_listings *listings, const struct hm_announce *announce,
                        const struct hm_addr *addr)
 {
-    struct hm_message reply;
-    const struct hm_message query =
-        HM_MSG(instances_page_query, .services = &(struct hm_label){announce->service},
-               .services_count = 1);
     const struct hm_instance_view own = {.vhosts = announce->vhosts,
                                          .vhosts_count = announce->vhosts_count};
-    if (own.vhosts_count &&
-        hm_hint_query(&invocation->client, &query, HM_MSG_instances_reply, &reply)) {
+    if (own.vhosts_count) {
+        const struct hm_instances_reply *all = hm_announce_listings_of_service(listings);
         const struct hm_instance_view *other =
-            HM_FIND(reply.instances_reply.instances, reply.instances_reply.instances_count, one,
+            HM_FIND(all->instances, all->instances_count, one,
                     !hm_addr_equal(&one->addr, addr) && has_other_sites(&own, one));
         if (other) {
             hm_print_error(
@@ -552,14 +533,15 @@ static void warn_harmful_check(const struct hm_announce *announce)
 static void print_advice(struct hm_invocation *invocation, const struct hm_announce *announce,
                          const struct hm_instance_view *before,
                          const struct hm_change_report *report,
-                         const struct hm_change_effect *effect)
+                         const struct hm_change_effect *effect,
+                         struct hm_announce_listings *listings)
 {
     hm_inherited_routes_print(&invocation->client, announce, report->index);
     warn_harmful_check(announce);
     const struct hm_addr application =
         hm_tags_application_address(announce->tags, announce->tags_count, &report->addr);
     hm_warn_closed_port(&announce->service, &application);
-    warn_mixed(invocation, announce, &report->addr);
+    warn_mixed(listings, announce, &report->addr);
     if (has_role(report, "dns")) {
         /* Report any DNS records that the service's names now shadow. */
         (void)report_name_conflicts(invocation, announce, HM_DNS_REQUEST_ANNOUNCED);
@@ -567,10 +549,10 @@ static void print_advice(struct hm_invocation *invocation, const struct hm_annou
     if (has_role(report, "nginx")) {
         warn_loop(announce, &report->addr);
         if (!hm_change_effect_is_undecided(effect, &announce->service)) {
-            note_split(invocation, announce);
+            note_split(listings, announce);
         }
         if (announce->vhosts_count == 0 && !(before && before->vhosts_count)) {
-            hint_at_site(invocation, &announce->service);
+            hint_at_site(invocation, listings);
         }
     }
 }
@@ -658,17 +640,20 @@ static int announce_instance(struct hm_invocation *invocation)
     if (code != EXIT_OK) {
         return code;
     }
+    HM_LOCAL(hm_announce_listings, listings);
+    listings.client = &invocation->client;
+    listings.service = own->announce.service;
     bool is_leaking = false;
     if (hm_change_is_applied(&reply)) {
-        is_leaking = hm_shared_port_is_leaking(&invocation->client, &own->announce,
-                                               reply.change_report.index);
-        effect.mixes_protocols = hm_setting_warnings_print(&invocation->client, &own->announce,
-                                                           reply.change_report.index);
+        is_leaking =
+            hm_shared_port_is_leaking(&listings, &own->announce, reply.change_report.index);
+        effect.mixes_protocols =
+            hm_setting_warnings_print(&listings, &own->announce, reply.change_report.index);
     }
     code = hm_health_wait_and_print(invocation, &request, &reply, &effect,
                                     &(struct hm_named_drains){}, own->announce.service.text, "");
     if (!invocation->options.json && hm_change_is_applied(&reply)) {
-        print_advice(invocation, &own->announce, before, &reply.change_report, &effect);
+        print_advice(invocation, &own->announce, before, &reply.change_report, &effect, &listings);
     }
     return is_leaking ? EXIT_FAILED : code;
 }

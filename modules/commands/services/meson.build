@@ -2,6 +2,7 @@
 services_commands_lib = static_library('hm_services_commands',
   'aliases.c',
   'announce.c',
+  'announce_listings.c',
   'block_options.c',
   'change_effect.c',
   'declared_services.c',

@@ -98,27 +98,19 @@ static bool warn_mixed_protocols(const struct hm_announce *announce, const struc
 }
 
 /* Returns true if the versions disagree on the protocol. */
-static bool warn_other_versions(struct hm_client *client, const struct hm_announce *announce)
+static bool warn_other_versions(struct hm_announce_listings *listings,
+                                const struct hm_announce *announce)
 {
-    HM_LOCAL(hm_arena, arena);
-    const struct hm_message query =
-        hm_split_query(&announce->service, hm_min(client->timeout_ms / 2, QUERY_MS), &arena);
-    struct hm_message reply;
-    struct hm_split split;
-    bool has_split = hm_hint_query(client, &query, HM_MSG_answer, &reply) &&
-                     hm_split_read(reply.answer.data, &split, NULL) && split.count;
-    if (!has_split || !hm_hint_query(client,
-                                     &HM_MSG(instances_page_query,
-                                             .services = &(struct hm_label){announce->service},
-                                             .services_count = 1),
-                                     HM_MSG_instances_reply, &reply)) {
+    const struct hm_split split = hm_announce_listings_split(listings);
+    if (split.count == 0) {
         return false;
     }
+    const struct hm_instances_reply *all = hm_announce_listings_of_service(listings);
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag);) {
-        warn_shared_setting(announce, tag, &split, &reply.instances_reply);
+        warn_shared_setting(announce, tag, &split, all);
     }
-    return warn_mixed_protocols(announce, &split, &reply.instances_reply);
+    return warn_mixed_protocols(announce, &split, all);
 }
 
 /* ---- reviews by a control node ---- */
@@ -161,14 +153,11 @@ static void warn_shared_directories(struct hm_client *client, const struct hm_an
     }
 }
 
-bool hm_shared_port_is_leaking(struct hm_client *client, const struct hm_announce *announce,
-                               uint64_t index)
+bool hm_shared_port_is_leaking(struct hm_announce_listings *listings,
+                               const struct hm_announce *announce, uint64_t index)
 {
-    struct hm_message reply;
-    if (!hm_hint_query(client, &HM_MSG(own_instances_query), HM_MSG_instances_reply, &reply)) {
-        return false;
-    }
-    const struct hm_instances_reply *own = &reply.instances_reply;
+    struct hm_client *client = listings->client;
+    const struct hm_instances_reply *own = hm_announce_listings_of_host(listings);
     if (own->instances_count && hm_tags_have_files(announce->tags, announce->tags_count)) {
         warn_shared_directories(client, announce, &own->instances[0].host, index);
     }
@@ -215,13 +204,13 @@ void hm_inherited_routes_print(struct hm_client *client, const struct hm_announc
     }
 }
 
-bool hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,
-                               uint64_t index)
+bool hm_setting_warnings_print(struct hm_announce_listings *listings,
+                               const struct hm_announce *announce, uint64_t index)
 {
     HM_LOCAL(hm_buf, warnings);
-    review_names(client, HM_ANNOUNCEMENT_REVIEW_REQUEST, announce, index, &warnings);
+    review_names(listings->client, HM_ANNOUNCEMENT_REVIEW_REQUEST, announce, index, &warnings);
     hm_review_print_warnings(hm_buf_view(&warnings));
-    return announce->tags_count && warn_other_versions(client, announce);
+    return announce->tags_count && warn_other_versions(listings, announce);
 }
 
 bool hm_sites_are_declared(struct hm_client *client, const struct hm_instance_view *before,

@@ -2,19 +2,19 @@
  */
 #pragma once
 
-#include "core/plugin_host/command_line/cli.h"
+#include "modules/commands/services/announce_listings.h"
 
 /* Prints to standard error which public services share the application or the files of an
  * announcement with a restricted service. `index` is the announcement's event, or 0. Returns true,
  * after printing an error, if there are such services and another service has lost the port.
  * Returns false if a query fails. */
-[[nodiscard]] bool hm_shared_port_is_leaking(struct hm_client *client,
+[[nodiscard]] bool hm_shared_port_is_leaking(struct hm_announce_listings *listings,
                                              const struct hm_announce *announce, uint64_t index);
 /* Prints to standard error which settings of an announcement affect other versions of a split, and
  * how its names conflict with the declared sites. A query that fails omits its warnings. Returns
  * true if the versions of the split are known to disagree on backend-https. */
-bool hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,
-                               uint64_t index);
+bool hm_setting_warnings_print(struct hm_announce_listings *listings,
+                               const struct hm_announce *announce, uint64_t index);
 /* Prints the routes that the virtual hosts inherit from declared wildcards, and their guards, to
  * standard output. */
 void hm_inherited_routes_print(struct hm_client *client, const struct hm_announce *announce,
