@@ -185,7 +185,7 @@ def test_refusals_print_a_fix_that_works():
 
         assert "warning: " in apply_sites(routed.replace("service: api", "service: apx"), options=["--force"])
         events = sites.control.cli("events").stdout
-        assert "allow any; /admin allow private; /api -> apx" in events, events
+        assert "for service shop, allow any; /admin allow private" in events and "- route /api -> api; + route /api -> apx" in events, events
 
 
 @pytest.mark.namespaces("net")
