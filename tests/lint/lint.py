@@ -19,6 +19,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 BUILD = ROOT / "build"
 EXIT_SKIPPED = 77
+SOURCES_PER_COMMAND = 20  # the start of clang-tidy takes longer than the check of a typical file
 
 Command = tuple[str, ...]
 CLANG_TIDY = ("clang-tidy-22", "--quiet", "--extra-arg=-w")  # compiler warnings are left to the builds
@@ -96,7 +97,9 @@ def main() -> int:
     with tempfile.TemporaryDirectory() as database, concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         pathlib.Path(database, "compile_commands.json").write_text(json.dumps(list(entries.values())), encoding="utf-8")
         commands = [(*linter, *names) for linter, names in files.items() if linter != CLANG_TIDY]
-        commands += [(*CLANG_TIDY, "-p", database, name) for name in files.get(CLANG_TIDY, [])]
+        sources = files.get(CLANG_TIDY, [])
+        commands += [(*CLANG_TIDY, "-p", database, *sources[start:start + SOURCES_PER_COMMAND])
+                     for start in range(0, len(sources), SOURCES_PER_COMMAND)]
         is_clean = all(list(pool.map(run_linter, commands)))
     print(f"lint: {'passed' if is_clean else 'failed'}, {len({name for names in files.values() for name in names})} files")
     return 0 if is_clean else 1
