@@ -336,7 +336,7 @@ def test_error_reasons_appear_in_the_documented_log_format():
             cluster.run("announce", "slow", silent.getsockname()[1])
             expect(504, "timeout", "slow", SHOP, "/impatient?service=slow")
         cluster.run("pause", "wiki")
-        expect(503, "paused", "-", "wiki.example")
+        expect(503, "paused", "wiki", "wiki.example")
         expect(502, "paused", "wiki", SHOP, "/named?service=wiki")
         cluster.control.kill()
         proxy.stop()
