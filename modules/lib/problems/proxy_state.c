@@ -22,8 +22,13 @@ enum hm_proxy_state hm_proxy_state_find(struct hm_cluster_survey *survey, uint64
                     hm_member_states_have(view->state, HM_MEMBER_IS_ALIVE))) {
         return HM_PROXIES_RUNNING;
     }
-    if (HM_FIND(views, count, view, serves_sites(&view->member))) {
+    if (HM_FIND(views, count, view,
+                serves_sites(&view->member) &&
+                    !hm_member_states_have(view->state, HM_MEMBER_IS_STOPPING))) {
         return HM_PROXIES_UNRESPONSIVE;
+    }
+    if (HM_FIND(views, count, view, serves_sites(&view->member))) {
+        return HM_PROXIES_STOPPING;
     }
     struct hm_failed_node *failed;
     const size_t failed_count = hm_failed_nodes_list(survey, now_ms, &failed);

@@ -5,7 +5,8 @@
 
 enum hm_proxy_state : uint8_t {
     HM_PROXIES_RUNNING,
-    HM_PROXIES_UNRESPONSIVE, /* all are suspect or stopping */
+    HM_PROXIES_UNRESPONSIVE, /* some are suspect, and the others are stopping */
+    HM_PROXIES_STOPPING,     /* all are stopping */
     HM_PROXIES_DOWN,         /* the last node has failed or was shut down */
     HM_PROXIES_ABSENT,       /* the cluster has none, and misses none */
     HM_PROXIES_UNKNOWN,

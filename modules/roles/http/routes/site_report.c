@@ -325,6 +325,7 @@ static struct state judge_path(const struct hm_site_report *report,
 {
     static const struct state proxy_states[] = {
         [HM_PROXIES_UNRESPONSIVE] = {HM_SEVERITY_WARNING, "unknown", "nginx does not respond"},
+        [HM_PROXIES_STOPPING] = {HM_SEVERITY_INFO, "stopping", "nginx is stopping"},
         [HM_PROXIES_DOWN] = {HM_SEVERITY_CRITICAL, "down", "no nginx is running: start nginx"},
         [HM_PROXIES_ABSENT] = {HM_SEVERITY_INFO, "no nginx", "no nginx node serves sites"},
         [HM_PROXIES_UNKNOWN] = {HM_SEVERITY_WARNING, "unknown", "cannot list the nginx nodes"},

@@ -235,22 +235,26 @@ TEST(a_certificate_is_not_valid_until_a_past_time)
                   "the certificate for b.test is valid only until 3000-01-01T00:00:00.000Z;");
 }
 
-/* Describes the only site of a cluster whose only member is an nginx. The site's certificate ends
- * at 100 s. */
-static json_t *describe_site(const char *name, uint64_t now_ms)
+/* Describes the only site of a cluster whose only members are two nginx nodes in these states. The
+ * site's certificate ends at 100 s. */
+static json_t *describe_site(const char *name, uint64_t now_ms, const char *first_state,
+                             const char *second_state)
 {
     struct hm_listed_site entry = {
         .site = {.name = hm_bytes_of_text(name), .service = hm_name_of("web")},
         .source = HM_SITE_SOURCE_ANNOUNCED};
     const struct hm_site_inventory inventory = {.entries = &entry, .count = 1};
     struct hm_label role = {hm_name_of("nginx")};
-    struct hm_member_view proxy = make_member(1, "w1", &role, HM_FEATURE_LEVEL);
+    struct hm_member_view proxies[] = {make_member(1, "w1", &role, HM_FEATURE_LEVEL),
+                                       make_member(2, "w2", &role, HM_FEATURE_LEVEL)};
+    proxies[0].state = hm_bytes_of_text(first_state);
+    proxies[1].state = hm_bytes_of_text(second_state);
     struct hm_domain vhost = {entry.site.name};
     struct hm_instance_view instance = {
         .service = entry.site.service, .vhosts = &vhost, .vhosts_count = 1};
     HM_LOCAL(hm_cluster_survey, survey);
     survey.control.reporter = hm_name_of("c1");
-    survey.members = (struct hm_members_reply){.members = &proxy, .members_count = 1};
+    survey.members = (struct hm_members_reply){.members = proxies, .members_count = 2};
     HM_LOCAL(hm_site_report, report);
     hm_site_report_init(&report, &inventory, nullptr);
     hm_site_report_prepare(&report, &survey);
@@ -263,9 +267,24 @@ static json_t *describe_site(const char *name, uint64_t now_ms)
 
 TEST(a_site_with_an_expired_certificate_is_not_available)
 {
-    json_auto_t *before = describe_site("shop.example.org", 99'000);
-    json_auto_t *after = describe_site("shop.example.org", 100'000);
+    json_auto_t *before = describe_site("shop.example.org", 99'000, "alive", "alive");
+    json_auto_t *after = describe_site("shop.example.org", 100'000, "alive", "alive");
     assert_string_equal(hm_json_text_at(before, "state"), "available");
     assert_string_equal(hm_json_text_at(after, "state"), "certificate expired");
     assert_string_equal(hm_json_text_at(after, "severity"), "critical");
+}
+
+static void expect_site_state(const char *first_proxy, const char *second_proxy,
+                              const char *severity, const char *state)
+{
+    json_auto_t *site = describe_site("shop.example.org", 0, first_proxy, second_proxy);
+    assert_string_equal(hm_json_text_at(site, "state"), state);
+    assert_string_equal(hm_json_text_at(site, "severity"), severity);
+}
+
+TEST(a_site_is_stopping_only_if_every_nginx_is_stopping)
+{
+    expect_site_state("stopping", "stopping", "info", "stopping");
+    expect_site_state("stopping", "alive", "ok", "available");
+    expect_site_state("stopping", "suspect", "warning", "unknown");
 }
