@@ -18,26 +18,51 @@ static bool is_guarded(const ngx_http_request_t *r)
     return ngx_http_hivemind_get_server_settings(server)->is_guarded;
 }
 
+/* Logs a refusal. */
+static bool admit_peer(ngx_connection_t *c, const struct sockaddr *address)
+{
+    const struct hm_addr peer = hm_socket_addr(address);
+    if (ngx_http_hivemind_is_nginx_machine(c, &peer)) {
+        return true;
+    }
+    ngx_log_error(NGX_LOG_ERR, c->log, 0,
+                  "hivemind: closing the connection from %V: this port admits only this machine "
+                  "and the member addresses of the nginx nodes. Request the site through nginx",
+                  &c->addr_text);
+    return false;
+}
+
 /* Runs for each request, so that a revocation also ends a kept-alive connection. A response would
  * reach the client of a wrongly refused nginx, whereas a closed connection makes that nginx retry
  * at another instance. */
 static ngx_int_t check_peer(ngx_http_request_t *r)
 {
-    if (!is_guarded(r)) {
-        return NGX_DECLINED;
+    if (is_guarded(r) && !admit_peer(r->connection, r->connection->sockaddr)) {
+        return NGX_HTTP_CLOSE;
     }
-    const struct hm_addr peer = hm_socket_addr(r->connection->sockaddr);
-    if (ngx_http_hivemind_is_nginx_machine(r->connection, &peer)) {
-        return NGX_DECLINED;
-    }
-    ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
-                  "hivemind: closing the connection from %V: this port admits only this machine "
-                  "and the member addresses of the nginx nodes. Request the site through nginx",
-                  &r->connection->addr_text);
-    return NGX_HTTP_CLOSE;
+    return NGX_DECLINED;
 }
 
-/* Under `satisfy any`, this result overrides `deny all`. The request has passed check_peer. */
+static ngx_http_output_header_filter_pt next_header_filter;
+
+/* nginx answers a malformed request without running check_peer, either itself or by an internal
+ * redirect to an `error_page`. That peer would then get the long timeouts. The address comes from
+ * the socket, because the realip module may have replaced the connection's address by now. */
+static ngx_int_t check_peer_of_response(ngx_http_request_t *r)
+{
+    if (!is_guarded(r) || (r->err_status == 0 && !r->internal)) {
+        return next_header_filter(r);
+    }
+    ngx_sockaddr_t address;
+    socklen_t address_bytes = sizeof address;
+    if (getpeername(r->connection->fd, &address.sockaddr, &address_bytes) != 0 ||
+        !admit_peer(r->connection, &address.sockaddr)) {
+        return NGX_ERROR;
+    }
+    return next_header_filter(r);
+}
+
+/* Under `satisfy any`, this result overrides `deny all`. The checks above decide instead. */
 static ngx_int_t grant_access(ngx_http_request_t *r)
 {
     return is_guarded(r) ? NGX_OK : NGX_DECLINED;
@@ -91,6 +116,8 @@ ngx_int_t ngx_http_hivemind_guard_servers(ngx_conf_t *cf, ngx_http_core_main_con
     if (!has_guarded_server) {
         return NGX_OK;
     }
+    next_header_filter = ngx_http_top_header_filter;
+    ngx_http_top_header_filter = check_peer_of_response;
     const bool is_added = add_handler(&core->phases[NGX_HTTP_POST_READ_PHASE], check_peer) &&
                           add_handler(&core->phases[NGX_HTTP_ACCESS_PHASE], grant_access);
     return is_added ? NGX_OK : NGX_ERROR;

@@ -34,6 +34,15 @@ def get(source, port, **headers):
     return "closed"
 
 
+def send_malformed(source, port, request):
+    """Returns the status line of the response to a request from the address `source`, or b"" if nginx closes the connection."""
+    with socket.create_connection((OWN, port), DEADLINE_S, (source, 0)) as client, contextlib.suppress(ConnectionError):
+        client.sendall(request)
+        with client.makefile("rb") as response:
+            return response.readline().strip()
+    return b""
+
+
 def test_a_guarded_block_admits_its_machine_and_the_nginx_members():
     namespaces.enter()
     # A route makes the addresses usable without making them addresses of an interface.
@@ -44,12 +53,19 @@ def test_a_guarded_block_admits_its_machine_and_the_nginx_members():
         until("the control node is ready", control.is_healthy)
         with PlacedProxy(cluster, "own", join, OWN) as own:
             own.reload_with({"conf.d/own.conf": f"""set_real_ip_from 0.0.0.0/0; real_ip_header Client;
-                server {{ listen {guarded}; server_name hivemind.files; hivemind_site_rules off; satisfy any; deny all; location / {{ empty_gif; }} }}
+                server {{ listen {guarded}; server_name hivemind.files; hivemind_site_rules off; satisfy any; deny all; location / {{ empty_gif; }}
+                          error_page 405 = /page; }}
                 server {{ listen {unguarded}; satisfy any; deny all; location / {{ empty_gif; }} }}"""})
             assert get(OWN, guarded, Client=STRANGER) == get("127.0.0.1", guarded) == 200
             assert get(OWN, unguarded) == 403
             assert get(STRANGER, guarded, Client=OWN) == get(CONTROL, guarded) == get(MEMBER, guarded) == "closed"
             assert f"closing the connection from {STRANGER}" in (own.dir / "log").read_text()
+
+            # nginx rejects these requests before its first phase. After a response, the connection would linger for an hour.
+            for request, status in ((b"GET / HTTP/1.1\r\n\r\n", b"400 Bad Request"),
+                                    (f"TRACE / HTTP/1.1\r\nHost: a\r\nClient: {OWN}\r\n\r\n".encode(), b"200 OK")):
+                assert send_malformed(OWN, guarded, request.replace(OWN.encode(), STRANGER.encode())) == b"HTTP/1.1 " + status
+                assert send_malformed(STRANGER, guarded, request) == b""
 
             with PlacedProxy(cluster, "member", join, MEMBER):
                 until("the new member is admitted", lambda: get(MEMBER, guarded, Client=STRANGER) == 200)
