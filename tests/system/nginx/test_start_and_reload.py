@@ -14,7 +14,7 @@ from site_proxy import announce
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
 
-SHOP = "shop.corp.internal"
+SHOP, LATE = "shop.corp.internal", "late.corp.internal"
 FIRST_SYNC_S = 0.99  # nginx counts whole milliseconds
 ATTEMPTS_S = 120
 
@@ -76,6 +76,23 @@ def test_without_its_cluster_nginx_waits_at_a_start_but_not_at_a_reload(machine)
         return max(*durations, time_request()) < FIRST_SYNC_S / 2
 
     until("a reload delays no request", delays_no_request, ATTEMPTS_S)
+
+
+def test_without_a_quorum_nginx_leaves_the_hosts_a_second_to_send_their_states(machine):
+    node, proxy = machine
+    others = [node.cluster.add(f"c{number}", port, "control", f"join: ['127.0.0.1:{node.port}']\n").start()
+              for number, port in enumerate(free_ports(2), 2)]
+    until("there are three voters", lambda: node.cli("members", "--all").stdout.count("voter") == 3)
+    table = (proxy.dir / "state/table").read_bytes()
+    for other in others:
+        other.kill()
+    until("the quorum is lost", lambda: "no quorum" in node.cli("control status").stdout)
+    node.cli("announce", "late", start_application("late"), "--vhost", LATE, "--timeout", "100ms")
+    until("nginx serves the uncommitted service", lambda: proxy.get(LATE) == "200 late /")
+
+    response, seconds = restart(proxy, table)
+    assert response == "200 shop /admin" and seconds >= FIRST_SYNC_S
+    until("nginx has the uncommitted service again", lambda: proxy.get(LATE) == "200 late /")
 
 
 def test_a_change_is_served_directly_after_a_reload(machine):
