@@ -12,7 +12,7 @@ from check_scheduler import Check, Load
 
 PLAIN, SANITIZED = "build", "build-san"
 QUICK_SUITES = ["seeds", "unit", "sim", "scenario"]
-TIMEOUT_FACTOR = 3  # a test program shares the cores with compilers and system tests
+TIMEOUT_FACTOR = 8  # a test program shares the cores with compilers and system tests, at a lower priority
 FULL_FUZZ_S = 5
 SOAK_FUZZ_S = 300
 SOAK_MODEL_MINUTES = 30

@@ -54,13 +54,12 @@ def events(nginx):
     return subprocess.run([HIVEMIND, "events", "--socket", nginx.dir / "node.sock"], capture_output=True, text=True, check=False).stdout
 
 
-def clients(nginx, site=""):
-    """The directory of each uacme that its node runs, by the pid. With `site`, only the orders of that name."""
+def clients(nginx):
+    """The directory of each uacme that its node runs, by the pid."""
     running = {}
     for pid in subprocess.run(["pgrep", "-x", "uacme"], capture_output=True, text=True, check=False).stdout.split():
         with contextlib.suppress(OSError):
-            if int(process_stat(process_stat(pid)[2])[1]) == node_pid(nginx) \
-                    and site in pathlib.Path(f"/proc/{pid}/cmdline").read_text():  # the node is the parent of the group's leader
+            if int(process_stat(process_stat(pid)[2])[1]) == node_pid(nginx):  # the parent of the leader of its group
                 running[int(pid)] = pathlib.Path(f"/proc/{pid}/cwd").readlink()
     return running
 
@@ -151,10 +150,11 @@ def check_other_directory(nginx, other, cluster, ports, pages):
     """Anybody can make the path of an order's directory anew, once that is gone."""
     nginx.authority.processes[0].send_signal(signal.SIGSTOP)
     cluster.publish(f"web {ports[0]} shop.example taken {ports[1]} taken.example")
-    directory, = set(until("uacme runs", lambda: {**clients(nginx, "taken.example"), **clients(other, "taken.example")}).values())
-    directory.rename(directory.with_name("moved"))
-    directory.mkdir()
-    (directory / "result").write_text("planted")
+    # The order of another name can run at the same time, or first.
+    for directory in set(until("uacme runs", lambda: {**clients(nginx), **clients(other)}).values()):
+        directory.rename(directory.with_name(f"moved-{directory.name}"))
+        directory.mkdir()
+        (directory / "result").write_text("planted")
     nginx.authority.processes[0].send_signal(signal.SIGCONT)
     until("it is ordered", lambda: pages("taken.example") == [str(ports[1])] * 2)
     assert "planted" not in events(nginx)

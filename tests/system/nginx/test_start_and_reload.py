@@ -17,6 +17,7 @@ pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest
 SHOP, LATE = "shop.corp.internal", "late.corp.internal"
 FIRST_SYNC_S = 0.99  # nginx counts whole milliseconds
 ATTEMPTS_S = 120
+measures_time = pytest.mark.plain_nginx  # with sanitizers, a start takes most of the second
 
 
 @pytest.fixture(name="machine")
@@ -44,6 +45,7 @@ def restart(proxy, table):
     return response, time.monotonic() - started_at
 
 
+@measures_time
 def test_the_first_request_gets_the_rules_that_the_saved_table_lacks(machine):
     node, proxy = machine
     outdated = (proxy.dir / "state/table").read_bytes()
@@ -57,6 +59,7 @@ def test_the_first_request_gets_the_rules_that_the_saved_table_lacks(machine):
     until("nginx responds within a second", is_synchronized_early, ATTEMPTS_S)
 
 
+@measures_time
 def test_without_its_cluster_nginx_waits_at_a_start_but_not_at_a_reload(machine):
     node, proxy = machine
     node.kill()
@@ -95,6 +98,7 @@ def test_without_a_quorum_nginx_leaves_the_hosts_a_second_to_send_their_states(m
     until("nginx has the uncommitted service again", lambda: proxy.get(LATE) == "200 late /")
 
 
+@measures_time
 def test_a_change_is_served_directly_after_a_reload(machine):
     node, proxy = machine
     port, numbers = start_application("new"), itertools.count()
