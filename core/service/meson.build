@@ -13,6 +13,7 @@ service_sources = files(
   'rule_tags.c',
   'service_rules.c',
   'site_selection.c',
+  'refusing_port.c',
   'site_settings.c',
   'tags/check_tag.c',
   'tags/expiry_tag.c',

@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define HM_ABI        17u /* release 3.0 */
+#define HM_ABI        18u /* release 3.1 */
 #define HM_ABI_OLDEST 16u /* release 2.0 */
 
 /* Returns true if this release can load a module that was built for `abi`. */

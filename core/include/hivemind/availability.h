@@ -21,6 +21,15 @@ bool hm_module_is_site_unhealthy(const struct hm_module_ctx *ctx, const struct h
  * results above, although no instance has changed. */
 bool hm_module_is_split_change(const struct hm_change_note *note);
 
+/* The next two functions were added in ABI 18. `instance` must be the current argument of a visitor
+ * of hm_module_instances. */
+
+/* Returns true if the instance's port has never had a listener, and refuses the connections of its
+ * own host. The instance still counts as healthy, because the port may be forwarded. */
+bool hm_module_instance_refuses(const struct hm_module_instance *instance);
+/* Returns true if DNS omits the refusing instances of the service in favor of this instance. */
+bool hm_module_replaces_refusing(const struct hm_module_instance *instance);
+
 #ifdef __cplusplus
 }
 #endif

@@ -2,10 +2,6 @@
  * at which a GIP's service is healthy. */
 #include "modules/roles/dc/gips.h"
 
-#include "core/service/instance_entry.h"
-#include "core/service/refusing_port.h"
-#include "core/service/site_settings.h"
-
 #include <hivemind/availability.h>
 #include <hivemind/dns_requests.h>
 #include <hivemind/dns_zones.h>
@@ -100,11 +96,6 @@ bool hm_gip_next(const struct hm_module_ctx *ctx, size_t *index, char name[HM_GI
     return record && hm_text_copy(record->key, name, HM_GIP_NAME_MAX + 1);
 }
 
-static bool is_healthy_instance(const struct hm_module_instance *instance)
-{
-    return instance->served && instance->healthy && !instance->suspect;
-}
-
 /* A search for an instance in whose favor the refusing instances are omitted. */
 struct replacement_search {
     const char *site; /* the virtual host that the instance must serve; NULL: any instance counts */
@@ -114,25 +105,21 @@ struct replacement_search {
 static void find_replacement(void *context, const struct hm_module_instance *instance)
 {
     struct replacement_search *search = context;
-    const struct hm_service *service = hm_module_hosts_service(instance);
     if (!search->site || hm_module_serves_vhost(instance, hm_bytes_of_text(search->site))) {
-        search->is_found |= hm_instance_replaces_refusing(
-            is_healthy_instance(instance), hm_service_refuses(service),
-            hm_tags_have_backup(service->tags, service->tags_count));
+        search->is_found |= hm_module_replaces_refusing(instance);
     }
 }
 
 static void visit_instance(void *context, const struct hm_module_instance *instance)
 {
     struct hm_gip_addrs *addrs = context;
-    bool is_healthy = is_healthy_instance(instance);
+    bool is_healthy = instance->served && instance->healthy && !instance->suspect;
     struct hm_name host = hm_name_lower(instance->host);
     /* A host without the vip role cannot take over the VIP from an unhealthy holder. */
     addrs->is_healthy |=
         is_healthy && (!addrs->vips_of || hm_role_has_member(addrs->vips_of, VIP_ROLE, &host));
     bool is_wanted = !addrs->is_explicit || (addrs->needs_ipv4 && instance->addr->family == 4);
-    bool is_omitted =
-        addrs->omits_refusing && hm_service_refuses(hm_module_hosts_service(instance));
+    bool is_omitted = addrs->omits_refusing && hm_module_instance_refuses(instance);
     if (is_wanted && !is_omitted && (is_healthy || (addrs->has_all && instance->served))) {
         add_addr(addrs, *instance->addr);
     }

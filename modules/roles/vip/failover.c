@@ -1,9 +1,7 @@
 /* VIP failover: ranks the candidate hosts, and decides when to take over from the holder. */
 #include "modules/roles/vip/vip.h"
 
-#include "core/service/instance_entry.h"
-#include "core/service/refusing_port.h"
-
+#include <hivemind/availability.h>
 #include <hivemind/sites.h>
 
 #define PROBE_INTERVAL_MS 100u /* interval of probes for a suspected holder */
@@ -111,7 +109,7 @@ static void visit_instance(void *context, const struct hm_module_instance *insta
     if (!(can_have || is_subject) || !instance->served || !instance->healthy) {
         return;
     }
-    bool refuses = hm_service_refuses(hm_module_hosts_service(instance));
+    bool refuses = hm_module_instance_refuses(instance);
     size_t count = pass->candidate_count;
     if (count && hm_name_equal_nocase(pass->candidates[count - 1].host, &host)) {
         pass->candidates[count - 1].refuses &= refuses;
@@ -124,8 +122,7 @@ static void visit_instance(void *context, const struct hm_module_instance *insta
 /* A backup instance can hold a VIP like any other instance. */
 static bool replaces_refusing(const struct candidate *candidate)
 {
-    return candidate->has_vip_role &&
-           hm_instance_replaces_refusing(!candidate->is_suspect, candidate->refuses, false);
+    return candidate->has_vip_role && !candidate->is_suspect && !candidate->refuses;
 }
 
 static bool holds_another(struct hm_module_ctx *ctx, const struct hm_name *service,
