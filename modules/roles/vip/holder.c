@@ -166,15 +166,7 @@ hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
         vip->announced_at = now;
     }
     if (vip->token && !vip->write) {
-        char json[HM_VIP_TEXT_BYTES];
-        snprintf(json, sizeof json, "{\"address\":\"%s\",\"host\":\"%s\",\"interface\":\"%s\"}",
-                 vip->text, vips->own.text, vip->link.name);
-        char text[HM_VIP_TEXT_BYTES];
-        snprintf(text, sizeof text, "%s is on %s (%s)", vip->text, vips->own.text, vip->link.name);
-        hm_module_reply(
-            ctx, vip->token,
-            &(struct hm_reply){HM_OK, hm_bytes_of_text(text), vip->index, hm_bytes_of_text(json)});
-        vip->token = 0;
+        hm_vip_reply_with_holder(ctx, vip, vip->link.name);
     }
     return now < vip->announce_end ? now + REPEAT_MS : vip->renew_at;
 }

@@ -195,6 +195,11 @@ bool hm_vip_may_add(struct hm_module_ctx *ctx, const struct hm_addr *addr);
  * condition. An empty `holder` deletes the record unconditionally. */
 void hm_vip_write_record(struct hm_module_ctx *ctx, struct hm_vip *vip, const char *holder);
 void hm_vip_follow_records(struct hm_module_ctx *ctx);
+/* Answers the pending request of `vip` with success. `interface` is null if the holder is another
+ * node. */
+void hm_vip_reply_with_holder(struct hm_module_ctx *ctx, struct hm_vip *vip, const char *interface);
+/* Returns true if a later release has written the VIP's record, so that every write conflicts. */
+bool hm_vip_has_unreadable_record(const struct hm_module_ctx *ctx, const struct hm_vip *vip);
 
 /* ---- failover.c ---- */
 

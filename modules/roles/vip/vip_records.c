@@ -68,6 +68,45 @@ bool hm_vip_may_add(struct hm_module_ctx *ctx, const struct hm_addr *addr)
     return may;
 }
 
+/* Answers a request to add a VIP that another host has added first. That host may have acted on
+ * the same request, because a request that is not answered in time goes to the next host. */
+static void reply_to_late_add(struct hm_module_ctx *ctx, struct hm_vip *vip, bool is_same_service)
+{
+    if (!is_same_service || hm_name_is(&vip->holder, HM_FLOATING_UNASSIGNED)) {
+        hm_vip_reply(ctx, &vip->token, HM_CONFLICT, "",
+                     "%s was changed by a concurrent request and is now held by %s", vip->text,
+                     vip->holder.text);
+    } else if (vip->token) {
+        hm_vip_reply_with_holder(ctx, vip, nullptr);
+    }
+}
+
+void hm_vip_reply_with_holder(struct hm_module_ctx *ctx, struct hm_vip *vip, const char *interface)
+{
+    HM_LOCAL(hm_buf, text);
+    HM_LOCAL(hm_buf, json);
+    hm_buf_printf(&text, "%s is on %s", vip->text, vip->holder.text);
+    hm_buf_printf(&json, "{\"address\":\"%s\",\"host\":", vip->text);
+    hm_utf8_put_json(&json, vip->holder.text, vip->holder.size);
+    if (interface) {
+        hm_buf_printf(&text, " (%s)", interface);
+        hm_buf_printf(&json, ",\"interface\":\"%s\"}", interface);
+    } else {
+        hm_buf_append_text(&json, ",\"interface\":null}");
+    }
+    hm_module_reply(ctx, vip->token,
+                    &(struct hm_reply){HM_OK, hm_buf_view(&text), vip->index, hm_buf_view(&json)});
+    vip->token = 0;
+}
+
+bool hm_vip_has_unreadable_record(const struct hm_module_ctx *ctx, const struct hm_vip *vip)
+{
+    struct hm_floating_address address;
+    const struct hm_module_record *record =
+        hm_role_record(ctx, HM_VIP_SCOPE, hm_bytes_of_text(vip->text));
+    return record && !hm_floating_address_decode(record->value, &address);
+}
+
 static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record *record)
 {
     struct hm_vips *vips = hm_module_state(ctx);
@@ -89,6 +128,7 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
          * takeover is written again. */
         bool removes = vip->token && vip->index && vip->takeover_at == HM_NEVER;
         bool takes = vip->token && vip->index && !removes;
+        bool is_same_service = hm_name_equal(&vip->service, &now.service);
         vip->index = record->index;
         vip->service = now.service;
         vip->holder = now.holder;
@@ -109,9 +149,7 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
             }
             vip->takeover_at = takes ? hm_module_now(ctx) : HM_NEVER;
             if (!takes && !removes) {
-                hm_vip_reply(ctx, &vip->token, HM_CONFLICT, "",
-                             "%s was changed by a concurrent request and is now held by %s",
-                             vip->text, now.holder.text);
+                reply_to_late_add(ctx, vip, is_same_service);
             }
         }
     }

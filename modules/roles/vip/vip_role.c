@@ -75,7 +75,8 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
             } else {
                 vip->unanswered_since = result->status == HM_OK ? hm_module_now(ctx) : HM_NEVER;
             }
-            if (result->status == HM_CONFLICT && vip->token && vip->index) {
+            if (result->status == HM_CONFLICT && vip->token &&
+                !hm_vip_has_unreadable_record(ctx, vip)) {
                 /* Retry after this delay, or earlier if the new record arrives. */
                 vip->takeover_at = hm_module_now(ctx) + HM_VIP_NEXT_MS;
             } else if (result->status != HM_OK) {

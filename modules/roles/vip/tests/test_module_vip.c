@@ -605,6 +605,36 @@ TEST(test_a_vip_for_sites_is_added_again)
     tear_down();
 }
 
+/* After a slow commit, a new VIP is also offered to the next host, which then loses the race. */
+TEST(test_an_add_succeeds_if_another_host_has_added_the_same_vip)
+{
+    for (unsigned i = 0; i < 8; i++) {
+        struct machine *requested = &world.machines[4];
+        bool is_same_service = i % 2;
+        set_up();
+        commit((struct hm_bytes){0});
+        run_for(100);
+        send_service_request(requested, HM_VIP_ACQUIRE, is_same_service ? "web" : "db", "vip");
+        requested->is_late = i / 2 % 2;
+        run_for(i / 4 * (HM_VIP_PROBE_MS + 10));
+        give_to("w1");
+        run_for(50);
+        if (requested->is_late) {
+            requested->is_late = false;
+            put_record(requested, HM_VIP_SCOPE, VIP, hm_buf_view(&world.value));
+        }
+        run_for(1000);
+        const char *answer = fixture_text(&requested->ctx.answer);
+        if (is_same_service) {
+            assert_string_equal(answer, "OK: " VIP " is on w1");
+        } else {
+            assert_null(strstr(answer, "OK: "));
+        }
+        assert_true(has_vip(&world.machines[1]) && holders() == 1);
+        tear_down();
+    }
+}
+
 /* An operator removes or moves the VIP during a takeover. The request takes effect regardless of
  * which write commits first, and of whether the record or the reply arrives first. */
 TEST(test_requests_during_a_takeover_take_effect)
