@@ -183,6 +183,7 @@ static bool has_lost_network(int pid, const json_t *owner)
 
 void hm_container_note_start(struct hm_container *container)
 {
+    container->is_exit_reported = false;
     container->exit_code = 0;
     container->is_stop_requested = false;
     container->signaled_at = 0;
@@ -190,6 +191,7 @@ void hm_container_note_start(struct hm_container *container)
 
 void hm_container_note_exit(struct hm_container *container, int exit_code, hm_ms now)
 {
+    container->is_exit_reported = true;
     container->exit_code = exit_code;
     if (container->signaled_at && now < container->signaled_at + SIGNAL_EXIT_MS) {
         container->is_stop_requested = true;
@@ -365,7 +367,7 @@ static enum hm_health find_fault(const struct hm_container *container,
     const char *status = hm_json_text_at(health, "Status");
     if (container->process < 0) {
         /* Until the removal, the report of a stop request may still arrive. */
-        bool is_certain_crash = container->is_removed && !container->may_miss_stop &&
+        bool is_certain_crash = container->removed_at && !container->may_miss_stop &&
                                 hm_container_has_crashed(container);
         hm_buf_printf(why, "the container has %s", is_certain_crash ? "crashed" : "stopped");
         if (container->pid == 0 || container->exit_code) {

@@ -36,11 +36,12 @@ struct hm_container {
     int pid;           /* PID of the main process; 0: exited */
     int process;       /* pidfd of the main process; -1: exited */
     hm_ms stops_until; /* the container is stopping, and gets no new requests until then */
-    bool is_removed;   /* the engine no longer lists the container */
+    hm_ms removed_at;  /* time of the first list that lacked the container; 0: it is listed */
     /* The engine does not report every stop request, so a crash may have been a stop. */
     bool may_miss_stop;
     bool is_sent_as_crashed; /* in the last list for the node */
     /* The following fields describe the latest run. */
+    bool is_exit_reported;  /* by an event or an inspection */
     int exit_code;          /* 0 until the engine has reported the exit */
     bool is_stop_requested; /* the engine has reported a stop, or a signal that ends the process */
     hm_ms signaled_at;      /* time of the last signal that may be a stop; 0: none */

@@ -25,6 +25,7 @@
 #define LIST_MS         10000u
 #define PROBE_MS        1000u /* interval between checks of the containers' ports */
 #define START_MS        20u   /* interval between port checks while an application is starting */
+#define EXIT_EVENT_MS   2000u /* wait for the exit code of a container that is no longer listed */
 #define PORTS_PER_PROBE 10u   /* open ports that are checked again in each PROBE_MS */
 
 #define LISTED_MAX 1024u /* maximum number of services and problems in a `containers` message */
@@ -381,6 +382,20 @@ static void inspect_container(struct reader *reader, struct hm_container *contai
     }
 }
 
+/* Returns true if the event with the exit code may still follow the list that lacked the
+ * container. Podman polls its event log, so a list can overtake an event. The exit code of a
+ * replaced container does not matter. */
+static bool awaits_exit_event(const struct reader *reader, const struct hm_container *container,
+                              hm_ms listed_at)
+{
+    if (container->pid <= 0 || container->is_exit_reported || container->is_stop_requested ||
+        listed_at >= container->removed_at + EXIT_EVENT_MS) {
+        return false;
+    }
+    return !HM_FIND(reader->items, reader->count, other,
+                    !(*other)->removed_at && strcmp((*other)->name, container->name) == 0);
+}
+
 /* Removes the containers that the list of `listed_at` lacks. The node first learns of a crash, or
  * that a reported crash was a stop. */
 static void remove_missing(struct reader *reader, hm_ms listed_at)
@@ -391,7 +406,9 @@ static void remove_missing(struct reader *reader, hm_ms listed_at)
         if ((*container)->listed_at != listed_at) {
             hm_close((*container)->process);
             (*container)->process = -1;
-            (*container)->is_removed = true;
+            if (!(*container)->removed_at) {
+                (*container)->removed_at = listed_at;
+            }
             must_send |= hm_container_has_crashed(*container) || (*container)->is_sent_as_crashed;
         }
     }
@@ -399,8 +416,14 @@ static void remove_missing(struct reader *reader, hm_ms listed_at)
         send_list(reader);
     }
     for (size_t i = reader->count; i-- > 0;) {
-        if (reader->items[i]->listed_at != listed_at) {
-            hm_container_free(reader->items[i]);
+        struct hm_container *container = reader->items[i];
+        if (container->listed_at == listed_at) {
+            continue;
+        }
+        if (awaits_exit_event(reader, container, listed_at)) {
+            reader->list_at = hm_min(reader->list_at, container->removed_at + EXIT_EVENT_MS);
+        } else {
+            hm_container_free(container);
             HM_REMOVE(reader->items, reader->count, i, 1);
         }
     }
@@ -443,6 +466,7 @@ static void refresh_list(struct reader *reader)
         bool is_changed = container->inspections_due || strcmp(container->listed, state) != 0;
         snprintf(container->listed, sizeof container->listed, "%s", state);
         container->listed_at = now;
+        container->removed_at = 0;
         container->may_miss_stop = reader->is_podman; /* if its cleanup precedes the event `stop` */
         if (strcmp(state, "stopping") == 0) { /* Podman would block until the stop finishes */
             container->is_stop_requested = true;

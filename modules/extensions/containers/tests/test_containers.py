@@ -326,6 +326,26 @@ def test_events_that_are_pending_at_the_removal_decide_on_a_crash():
         until("only the crash remains", lambda: list_conditions() == {"crashed": "closed"})
 
 
+def test_a_crash_counts_if_its_event_follows_the_list_without_the_container():
+    """Podman polls its event log, so an event can be later than the list. A container without any event is still removed."""
+    with machine() as (_, node, engine):
+        engine.is_podman = True
+        for name, port in zip(("crashed", "silent"), free_ports(2)):
+            engine.run(name, port, {"hivemind": name})
+            until("the container is served", lambda name=name, port=port: services(node, name) == {port: "served"})
+
+        def report_crash():
+            engine.before_list = None
+            event = {"Type": "container", "Action": "die", "Actor": {"ID": "crashed".ljust(64, "_"), "Attributes": {"exitCode": "1"}}}
+            engine.event_file.write(json.dumps(event).encode() + b"\n")
+
+        def remove_containers():
+            engine.before_list = report_crash
+            engine.containers.clear()
+        engine.before_list = remove_containers
+        until("only the crash remains", lambda: [(one["service"], one["condition"]) for one in node.json("services") or ()] == [("crashed", "closed")])
+
+
 def test_a_grpc_check_uses_the_published_port():
     port, inner = free_ports(2)
     with machine() as (_, node, engine), grpc_peers.Server() as server:
