@@ -97,6 +97,15 @@ static enum hm_status write_summary(const struct hm_node *node,
                  node->config.name.text, voting, hm_buf_text(&revoked));
         return HM_NO_QUORUM;
     }
+    /* A leader with a hung disk stays in office, but the other voters must form the majority. */
+    if (hm_data_hung_seconds(node) && hm_node_is_leader(node) &&
+        voting - silent - 1 <= voting / 2) {
+        snprintf(text, size,
+                 "degraded: no quorum: the disk of %s does not respond, and no changes can be "
+                 "committed without that node: repair the disk",
+                 node->config.name.text);
+        return HM_NO_QUORUM;
+    }
     char lost[400];
     bool warns = hm_lost_voters_text(node, lost, sizeof lost);
     int used =

@@ -85,3 +85,18 @@ def test_a_hung_disk_is_reported_and_its_server_defers_to_the_others():
             if node is not hung:
                 node.kill()
         until("the last server answers again", lambda: ttl(hung.server, NAME) == 30)
+
+
+@pytest.mark.full
+def test_a_hung_disk_of_the_only_voter_is_a_loss_of_the_quorum():
+    with Cluster() as cluster:
+        node = cluster.add("c1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n")
+        sync = node.dir / "sync"
+        node.start({"LD_PRELOAD": str(CLOCK_LIBRARY), "HIVEMIND_SYNC": str(sync), "ASAN_OPTIONS": "verify_asan_link_order=0"})
+        until("the node is healthy", node.is_healthy)
+        sync.write_text("3600")
+        node.cli("announce", "web", 80, "--check", "none", "--timeout", "1s")
+        until("the disk is reported", lambda: node.facts().get("control.disk") == "not responding", 60)
+        report = node.cli("control status")
+        assert report.returncode != 0 and "no quorum: the disk of c1 does not respond" in report.stdout + report.stderr, report
+        node.kill()
