@@ -564,7 +564,7 @@ def check_removed_token_that_waits(cluster, node, api):
     reader = "reader-0123456789abcdef"
     assert api.send("PUT", "/v1/kv/secret", b"old")[0] == 200
     key = f"/v1/kv/secret?raw&index={index_of(api, '/v1/kv/secret')[0]}"
-    events = f"/events?wait=20s&from={api.get('/control')['index'] + 1}"
+    events = f"/events?service=secret&wait=20s&from={api.get('/control')['index'] + 1}"
     waiting = []
     for token, path, status in (reader, key, 403), (reader, events, 401), (ADMIN, key, 200), (ADMIN, events, 200):
         connection = http.client.HTTPConnection("127.0.0.1", api.port, timeout=20)
@@ -574,7 +574,7 @@ def check_removed_token_that_waits(cluster, node, api):
     (cluster.dir / "tokens").write_text(TOKENS.replace(f"{reader} read\n", ""))
     node.signal(signal.SIGHUP)
     until("it is removed", lambda: Api(api.port, reader).send("GET", "/status")[0] == 401)
-    assert api.send("PUT", "/v1/kv/secret", b"new")[0] == 200
+    assert api.send("PUT", "/v1/kv/secret", b"new")[0] == api.send("PUT", "/v1/agent/service/register", {"Name": "secret", "Port": 9})[0] == 200
     for connection, path, status in waiting:
         with contextlib.closing(connection):
             answer = connection.getresponse()
