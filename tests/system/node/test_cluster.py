@@ -353,7 +353,8 @@ def test_a_stale_log_does_not_prevent_a_host_from_joining():
         last = cluster.add("c", ports[2], "control", join).start()
         until("c learns", lambda: "learner" in last.cli("members", "--all").stdout)
         assert first.cli("leave").returncode == 0
-        first.process.wait(0.1)  # `hivemind join` is to start it again
+        assert not first.facts(), "the node still runs, so `hivemind join` could not start it again"
+        first.wait()
         until("c is the control plane", lambda: last.is_healthy() and last.members() == ["b", "c"])
         assert host.stop() == 0
         quarantine = host.data / "quarantine-1"
