@@ -86,11 +86,12 @@ def test_without_a_quorum_nginx_leaves_the_hosts_a_second_to_send_their_states(m
     others = [node.cluster.add(f"c{number}", port, "control", f"join: ['127.0.0.1:{node.port}']\n").start()
               for number, port in enumerate(free_ports(2), 2)]
     until("there are three voters", lambda: node.cli("members", "--all").stdout.count("voter") == 3)
+    apply(node, site(LATE, "late"))  # a new name requires a quorum
     table = (proxy.dir / "state/table").read_bytes()
     for other in others:
         other.kill()
     until("the quorum is lost", lambda: "no quorum" in node.cli("control status").stdout)
-    node.cli("announce", "late", start_application("late"), "--vhost", LATE, "--timeout", "100ms")
+    node.cli("announce", "late", start_application("late"), "--timeout", "100ms")
     until("nginx serves the uncommitted service", lambda: proxy.get(LATE) == "200 late /")
 
     response, seconds = restart(proxy, table)
