@@ -13,6 +13,9 @@ from check_scheduler import Check, Load
 PLAIN, SANITIZED = "build", "build-san"
 QUICK_SUITES = ["seeds", "unit", "sim", "scenario"]
 TIMEOUT_FACTOR = 8  # a test program shares the cores with compilers and system tests, at a lower priority
+# ASan keeps freed memory and the frames of returned functions, to find a later use. With its default sizes, most of these
+# pages are touched only once, and the page faults and cache misses take a third of a test's CPU time.
+ASAN_ENVIRONMENT = {"ASAN_OPTIONS": "quarantine_size_mb=16:max_uar_stack_size_log=17"}
 FULL_FUZZ_S = 5
 SOAK_FUZZ_S = 300
 SOAK_MODEL_MINUTES = 30
@@ -42,7 +45,7 @@ def list_programs(build, suites):
         members = [test for test in tests if f"hivemind:{suite}" in test["suite"]]
         assert members, f"{build} has no test in the suite {suite}"
         checks += [Check(f"{build} {suite} {test['name']}", test["cmd"], Load.COMPUTE if test["is_parallel"] else Load.EXCLUSIVE,
-                         environment={"MALLOC_PERTURB_": str(random.randint(1, 255)), **test["env"]},
+                         environment={"MALLOC_PERTURB_": str(random.randint(1, 255)), **ASAN_ENVIRONMENT, **test["env"]},
                          directory=test["workdir"] or build, timeout_s=test["timeout"] * TIMEOUT_FACTOR,
                          after=PLAIN_BUILT if build == PLAIN else ()) for test in members]
     return checks
@@ -58,7 +61,7 @@ def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, label=None,
     if nginx_build:
         environment["HIVEMIND_NGINX_BUILD"] = nginx_build
     if build == SANITIZED:
-        environment["HIVEMIND_PLAIN_BUILD"] = str(pathlib.Path(PLAIN).resolve())
+        environment |= {"HIVEMIND_PLAIN_BUILD": str(pathlib.Path(PLAIN).resolve()), **ASAN_ENVIRONMENT}
     if not finds_command_leaks:
         environment["HIVEMIND_SKIP_COMMAND_LEAKS"] = "1"
 

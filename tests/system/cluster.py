@@ -26,9 +26,10 @@ DEADLINE_S = 20
 QUERY_TIMEOUT_S = 5  # the default of the commands
 BACKS_OFF = "HIVEMIND_BACK_OFF" in os.environ  # not in benches, which measure times by until()
 HIVEMIND = BUILD / "bin" / "hivemind"
-ENVIRONMENT = {"UBSAN_OPTIONS": "halt_on_error=1", "PATH": os.environ.get("PATH", "/usr/bin:/bin"), "LC_ALL": "C"}
-# The search for leaks is two fifths of the CPU time of a short command. Daemons are always searched.
-COMMAND_ENVIRONMENT = {"LSAN_OPTIONS": "detect_leaks=0"} if "HIVEMIND_SKIP_COMMAND_LEAKS" in os.environ else {}
+ENVIRONMENT = {"UBSAN_OPTIONS": "halt_on_error=1", "PATH": os.environ.get("PATH", "/usr/bin:/bin"), "LC_ALL": "C",
+               "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "")}
+# The search for leaks, and the stacks that it records, are half of the CPU time of a short command. Daemons are always searched.
+COMMAND_ENVIRONMENT = {"LSAN_OPTIONS": "detect_leaks=0:malloc_context_size=0"} if "HIVEMIND_SKIP_COMMAND_LEAKS" in os.environ else {}
 is_polling = contextvars.ContextVar("is_polling", default=False)
 
 
