@@ -118,7 +118,7 @@ def test_the_vip_moves_when_its_holder_fails():
             until("only one has it", lambda: observer.holders() == {new.mac})
             silence, both = observer.since(start)
             report_speed(f"vip: silence after {what.__name__}", silence, goal_s)
-            assert silence < goal_s + 2 and both < 4, (silence, both)  # the lifetime of the address would add 3 s
+            assert silence < goal_s and both < 4, (silence, both)
             until("the neighbors were told", lambda: new.mac in subprocess.run(
                 ["ip", "neighbor", "show", VIP], capture_output=True, text=True, check=True).stdout)
             return new
