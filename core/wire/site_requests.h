@@ -36,7 +36,8 @@ enum hm_site_request {
     /* No body. Returns a JSON object with the text `nodes`, the flag `partial`, and the array
      * `names`. An entry has a `site` with the flags `kept` and `restored`, which are true if that
      * side declares the name, or a `split` or `pause` with the values of its record under those
-     * keys. */
+     * keys. Since release 3.1, and only while a marker exists, the array `due` names the members
+     * that have yet to report on that marker, and the array `reported` the nodes that have. */
     HM_SITE_REQUEST_LIST_UNDECIDED,
 
     /* Since release 3.0. The body is empty, or a text after which the names of the page sort.

@@ -1,5 +1,6 @@
 #include "modules/sites/kept_listing.h"
 
+#include "core/node/module_sites.h"
 #include "core/plugin_host/output/json.h"
 #include "core/sites/site_messages.h"
 #include "core/state/sites/kept_rules.h"
@@ -35,13 +36,6 @@ void hm_kept_listing_list_sites(struct hm_module_ctx *ctx, const struct hm_role_
 }
 
 /* `record` may be nullptr. */
-static bool is_site(const struct hm_record *record)
-{
-    HM_LOCAL(hm_arena, arena);
-    return record && record->value.size && hm_declared_name_read(record, &arena).target.size == 0;
-}
-
-/* `record` may be nullptr. */
 static json_t *describe_value(const struct hm_kept_kind *kind, const struct hm_record *record)
 {
     HM_LOCAL(hm_buf, value);
@@ -51,20 +45,48 @@ static json_t *describe_value(const struct hm_kept_kind *kind, const struct hm_r
     return json_string(hm_buf_text(&value));
 }
 
-/* Returns nullptr for a redirect, which is decided with its site. */
-static json_t *describe_rule(const struct hm_records *records, const struct hm_kept_kind *kind,
-                             const struct hm_record *rule)
+/* Returns nullptr for a redirect whose site has an entry. */
+static json_t *describe_rule(const struct hm_kept_rules *kept, const struct hm_records *records,
+                             const struct hm_kept_kind *kind, const struct hm_record *rule)
 {
-    const struct hm_record *restored = hm_records_find(records, &rule->scope, rule->key);
     if (kind->normalize) {
+        const struct hm_record *restored = hm_records_find(records, &rule->scope, rule->key);
         return json_pack("{s:o, s:o, s:o}", kind->word, hm_json_text(rule->key), "kept",
                          describe_value(kind, rule), "restored", describe_value(kind, restored));
     }
-    if (!is_site(rule) && !is_site(restored)) {
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_bytes site = hm_kept_rules_find_site(kept, records, rule, &arena);
+    if (site.size == 0) {
         return nullptr;
     }
-    return json_pack("{s:o, s:b, s:b}", kind->word, hm_json_text(rule->key), "kept",
-                     rule->value.size > 0, "restored", restored != nullptr);
+    const struct hm_record *in_nginx = hm_records_of(&kept->records, HM_SCOPE_SITES, site);
+    const bool is_restored = hm_records_of(records, HM_SCOPE_SITES, site) != nullptr;
+    const bool is_kept = in_nginx ? in_nginx->value.size > 0 : is_restored;
+    return json_pack("{s:o, s:b, s:b}", kind->word, hm_json_text(site), "kept", is_kept, "restored",
+                     is_restored);
+}
+
+static json_t *list_due_nodes(const struct hm_view *view)
+{
+    json_t *nodes = json_array();
+    HM_EACH(view->members.items, view->members.count, member) {
+        if (hm_kept_report_is_due(&view->records, *member)) {
+            json_array_append_new(nodes, hm_json_text(hm_name_bytes(&(*member)->name)));
+        }
+    }
+    return nodes;
+}
+
+static json_t *list_reporting_nodes(const struct hm_records *records)
+{
+    json_t *nodes = json_array();
+    const struct hm_range range = hm_records_range(records, HM_SCOPE_KEPT_RULES);
+    for (size_t i = range.first; i < range.end; i++) {
+        if (hm_kept_report_is_current(records, records->items[i]->value)) {
+            json_array_append_new(nodes, hm_json_text(records->items[i]->key));
+        }
+    }
+    return nodes;
 }
 
 void hm_kept_listing_list_undecided(struct hm_module_ctx *ctx,
@@ -85,11 +107,17 @@ void hm_kept_listing_list_undecided(struct hm_module_ctx *ctx,
                 is_partial = true;
                 break;
             }
-            json_array_append_new(names, describe_rule(records, kind, rules->items[i]));
+            json_array_append_new(names,
+                                  describe_rule(&merged.rules, records, kind, rules->items[i]));
         }
     }
     json_auto_t *reply = json_pack("{s:o, s:o, s:b}", "nodes", hm_json_text(hm_buf_view(&nodes)),
                                    "names", names, "partial", is_partial);
+    if (hm_restore_marker_newest(records).generation) {
+        const struct hm_view *view = hm_state_view(hm_module_state_machine(ctx));
+        json_object_set_new(reply, "due", list_due_nodes(view));
+        json_object_set_new(reply, "reported", list_reporting_nodes(records));
+    }
     hm_json_append(reply, JSON_COMPACT, &body);
     hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }

@@ -85,7 +85,7 @@ struct hm_feeder {
     struct own_record public_address;
     struct hm_module_ctx *ctx; /* of the running node */
     struct hm_rule_copy rules;
-    bool has_current_rules;    /* no rule or record of a restore has changed since */
+    bool has_current_rules;    /* no change has concerned `rules` since their update */
     struct hm_buf kept_report; /* the value of `kept_record` */
     struct own_record kept_record;
     struct hm_route_builder builder;   /* changes of the catalog that are not in the table yet */
@@ -165,14 +165,16 @@ static void discard_notices(void)
 static bool concerns_rules(const struct hm_change_note *note)
 {
     return note->kind == HM_CHANGE_ALL || hm_kept_kind_find(note->scope.text) ||
-           hm_name_is(&note->scope, HM_SCOPE_RESTORE);
+           hm_name_is(&note->scope, HM_SCOPE_RESTORE) ||
+           (only->rules.is_inheriting && hm_name_is(&note->scope, HM_SCOPE_KEPT_RULES));
 }
 
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     if (concerns_rules(note)) {
         only->has_current_rules = false;
-    } else if (hm_name_is(&note->scope, HM_SCOPE_KEPT_RULES)) {
+    }
+    if (hm_name_is(&note->scope, HM_SCOPE_KEPT_RULES)) {
         only->kept_record.write_at = 0; /* the condition of the last write may be outdated */
     }
     hm_route_builder_mark_outdated(&only->builder, note);

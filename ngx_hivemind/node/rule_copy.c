@@ -13,6 +13,8 @@ struct saved_copy {
     uint64_t kept_generation;   /* see struct hm_kept_rules */
     struct hm_bytes kept;       /* the rules that differed from the cluster's records */
     struct hm_bytes rules;      /* all rules by which the node routed */
+    /* If set, `newest_generation` is repeated after the checksum, where release 3.0 ignores it. */
+    bool is_inheriting;
 };
 
 /* Returns a zeroed struct if the bytes are corrupt. */
@@ -31,6 +33,7 @@ static struct saved_copy decode_copy(struct hm_bytes bytes)
     const struct hm_bytes body = {bytes.data, bytes.size - hm_reader_left(&in)};
     const uint32_t sum = hm_get_u32(&in);
     const bool is_valid = !in.bad && format == FORMAT && sum == hm_crc32c(0, body);
+    saved.is_inheriting = hm_reader_left(&in) && hm_get_varint(&in) == saved.newest_generation;
     return is_valid ? saved : (struct saved_copy){};
 }
 
@@ -41,20 +44,25 @@ static void put_rules(struct hm_buf *out, const struct hm_records *records)
     hm_wire_put_bytes(out, hm_buf_view(&list));
 }
 
-static void encode_copy(const struct hm_kept_rules *kept, const struct hm_view *view,
-                        struct hm_buf *out)
+static void encode_copy(struct hm_rule_copy *copy, const struct hm_view *view)
 {
     HM_LOCAL(hm_site_preview, overlay);
+    const struct hm_kept_rules *kept = &copy->kept;
+    const uint64_t newest_generation = hm_restore_marker_newest(&view->records).generation;
+    struct hm_buf *out = &copy->saved;
     hm_buf_clear(out);
     hm_put_u8(out, FORMAT);
     hm_put_varint(out, view->cluster);
     hm_put_varint(out, view->state_epoch);
     hm_put_varint(out, view->state_position);
-    hm_put_varint(out, hm_restore_marker_newest(&view->records).generation);
+    hm_put_varint(out, newest_generation);
     hm_put_varint(out, kept->generation);
     put_rules(out, &kept->records);
     put_rules(out, hm_kept_rules_apply(kept, &view->records, &overlay));
     hm_put_u32(out, hm_crc32c(0, hm_buf_view(out)));
+    if (copy->is_inheriting) {
+        hm_put_varint(out, newest_generation);
+    }
 }
 
 /* Returns true if the copy has changes that the restore has lost. Two restores of one backup can
@@ -88,7 +96,8 @@ void hm_rule_copy_update(struct hm_rule_copy *copy, const struct hm_view *view, 
     const struct saved_copy saved = decode_copy(hm_buf_view(&copy->saved));
     struct hm_kept_rules *kept = &copy->kept;
     hm_kept_rules_fini(kept);
-    if (saved.cluster && saved.cluster == view->cluster) {
+    const bool has_copy = saved.cluster && saved.cluster == view->cluster;
+    if (has_copy) {
         const struct hm_restore_marker marker = find_undoing_marker(&saved, &view->records);
         if (marker.generation) {
             kept->generation = marker.generation;
@@ -100,9 +109,15 @@ void hm_rule_copy_update(struct hm_rule_copy *copy, const struct hm_view *view, 
         }
         hm_kept_rules_release(kept, &view->records, nullptr);
     }
-    copy->is_tentative = !is_verified || hm_restore_marker_newest(&view->records).is_provisional;
+    const struct hm_restore_marker newest = hm_restore_marker_newest(&view->records);
+    /* A repeated restore does not end the inheritance, because a report may still be missing. */
+    copy->is_inheriting = newest.generation && (!has_copy || saved.is_inheriting);
+    if (copy->is_inheriting) {
+        hm_kept_rules_inherit(kept, &view->records);
+    }
+    copy->is_tentative = !is_verified || newest.is_provisional;
     if (!copy->is_tentative) {
-        encode_copy(kept, view, &copy->saved);
+        encode_copy(copy, view);
     }
 }
 

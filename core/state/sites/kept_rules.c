@@ -4,6 +4,9 @@
 
 /* The most bytes that the header of a report, or the sizes of one rule, occupy. */
 static constexpr size_t OVERHEAD_BYTES_MAX = 32;
+/* With rules of this size, a node inherits from no further report. A compromised node could
+ * otherwise exhaust the memory with ever new names. */
+static constexpr size_t INHERITED_BYTES_MAX = 16 * HM_KEPT_REPORT_BYTES_MAX;
 
 void hm_kept_rules_fini(struct hm_kept_rules *kept)
 {
@@ -142,6 +145,32 @@ const struct hm_records *hm_kept_rules_apply(const struct hm_kept_rules *kept,
     return &overlay->records;
 }
 
+/* `record` may be nullptr. */
+static bool is_site(const struct hm_record *record)
+{
+    HM_LOCAL(hm_arena, arena);
+    return record && record->value.size && hm_declared_name_read(record, &arena).target.size == 0;
+}
+
+static bool is_site_on_any_side(const struct hm_records *records, const struct hm_record *rule)
+{
+    return is_site(rule) || is_site(hm_records_of(records, HM_SCOPE_SITES, rule->key));
+}
+
+struct hm_bytes hm_kept_rules_find_site(const struct hm_kept_rules *kept,
+                                        const struct hm_records *records,
+                                        const struct hm_record *rule, struct hm_arena *arena)
+{
+    if (is_site_on_any_side(records, rule)) {
+        return rule->key;
+    }
+    const struct hm_record *restored = hm_records_of(records, HM_SCOPE_SITES, rule->key);
+    const struct hm_bytes target = hm_declared_name_read(restored ? restored : rule, arena).target;
+    /* A partial or forged report can have a redirect without its site. */
+    const struct hm_record *site = hm_records_of(&kept->records, HM_SCOPE_SITES, target);
+    return site && is_site_on_any_side(records, site) ? (struct hm_bytes){} : target;
+}
+
 /* ---- reports ---- */
 
 void hm_kept_report_fini(struct hm_kept_report *report)
@@ -179,7 +208,7 @@ void hm_kept_report_read(struct hm_kept_report *report, const struct hm_records 
                          struct hm_bytes value)
 {
     struct hm_reader in = hm_reader_of(value);
-    (void)hm_get_varint(&in); /* see hm_kept_report_is_due */
+    (void)hm_get_varint(&in); /* see hm_kept_report_is_current */
     report->rules.generation = hm_get_varint(&in);
     const bool is_partial = hm_get_u8(&in) != 0;
     if (in.bad || value.size > HM_KEPT_REPORT_BYTES_MAX) {
@@ -191,21 +220,38 @@ void hm_kept_report_read(struct hm_kept_report *report, const struct hm_records 
     report->is_partial = is_partial && report->rules.records.count > 0;
 }
 
+bool hm_kept_report_is_current(const struct hm_records *records, struct hm_bytes value)
+{
+    struct hm_reader in = hm_reader_of(value);
+    const uint64_t generation = hm_restore_marker_newest(records).generation;
+    return generation && hm_get_varint(&in) == generation;
+}
+
+/* A name retains its rule, unless the reported rules are kept since a later restore. */
+static void add_reported_rules(struct hm_kept_rules *sum, const struct hm_kept_rules *reported)
+{
+    const struct hm_records *rules = &reported->records;
+    const bool is_later = sum->records.count == 0 || reported->generation > sum->generation;
+    if (is_later && rules->count) {
+        sum->generation = reported->generation;
+    }
+    HM_EACH(rules->items, rules->count, rule) {
+        if (is_later || !hm_records_find(&sum->records, &(*rule)->scope, (*rule)->key)) {
+            hm_records_load(&sum->records, *rule);
+        }
+    }
+}
+
 void hm_kept_reports_merge(struct hm_kept_report *merged, const struct hm_records *records,
                            struct hm_buf *nodes)
 {
     const struct hm_range range = hm_records_range(records, HM_SCOPE_KEPT_RULES);
     for (size_t i = range.first; i < range.end; i++) {
         HM_LOCAL(hm_kept_report, report);
-        const struct hm_records *rules = &report.rules.records;
         hm_kept_report_read(&report, records, records->items[i]->value);
         merged->is_partial |= report.is_partial;
-        HM_EACH(rules->items, rules->count, rule) {
-            if (!hm_records_find(&merged->rules.records, &(*rule)->scope, (*rule)->key)) {
-                hm_records_load(&merged->rules.records, *rule);
-            }
-        }
-        if (nodes && rules->count) {
+        add_reported_rules(&merged->rules, &report.rules);
+        if (nodes && report.rules.records.count) {
             hm_buf_printf(nodes, "%s%.*s", nodes->size ? ", " : "",
                           HM_TEXT(records->items[i]->key));
         }
@@ -217,10 +263,35 @@ bool hm_kept_report_is_due(const struct hm_records *records, const struct hm_mem
     if (!hm_member_has_role(member, HM_NGINX_ROLE)) {
         return false;
     }
-    const uint64_t generation = hm_restore_marker_newest(records).generation;
     const struct hm_name key = hm_name_lower(&member->name);
     const struct hm_record *record =
         hm_records_of(records, HM_SCOPE_KEPT_RULES, hm_name_bytes(&key));
-    struct hm_reader in = hm_reader_of(record ? record->value : (struct hm_bytes){});
-    return generation && hm_get_varint(&in) != generation;
+    return hm_restore_marker_newest(records).generation &&
+           !(record && hm_kept_report_is_current(records, record->value));
+}
+
+/* ---- inheritance ---- */
+
+static size_t measure_rules(const struct hm_records *rules)
+{
+    return HM_SUM(rules->items, rules->count, rule,
+                  (*rule)->key.size + (*rule)->value.size + OVERHEAD_BYTES_MAX);
+}
+
+void hm_kept_rules_inherit(struct hm_kept_rules *kept, const struct hm_records *records)
+{
+    const struct hm_range range = hm_records_range(records, HM_SCOPE_KEPT_RULES);
+    bool has_current_report = false;
+    for (size_t i = range.first; i < range.end; i++) {
+        has_current_report |= hm_kept_report_is_current(records, records->items[i]->value);
+    }
+    for (size_t i = range.first; i < range.end; i++) {
+        const struct hm_bytes value = records->items[i]->value;
+        const bool is_outdated = has_current_report && !hm_kept_report_is_current(records, value);
+        if (!is_outdated && measure_rules(&kept->records) < INHERITED_BYTES_MAX) {
+            HM_LOCAL(hm_kept_report, report);
+            hm_kept_report_read(&report, records, value);
+            add_reported_rules(kept, &report.rules);
+        }
+    }
 }

@@ -116,9 +116,8 @@ void hm_undecided_rules_report(struct hm_bytes reply, struct hm_problem_list *li
                             "nginx keeps its rules from before the restore for %s%s",
                             hm_buf_text(&names), is_partial ? " and further names" : "");
         hm_problem_set_detail(list,
-                              "the restored rules differ, and a new nginx would use them. To keep "
-                              "the rules of nginx, run %s. To use the restored rules, run %s. "
-                              "Affected nodes: %s",
+                              "the restored rules differ. To keep the rules of nginx, run %s. To "
+                              "use the restored rules, run %s. Affected nodes: %s",
                               list_commands(&kept, &kept_commands),
                               list_commands(&restored, &restored_commands),
                               hm_json_text_at(report, "nodes"));

@@ -239,6 +239,77 @@ def test_a_restore_neither_ends_nor_revives_a_pause():
         assert not find_problem(control)
 
 
+def await_saved_restriction(proxy):
+    until("the copy is saved", lambda: any(OFFICE.encode() in file.read_bytes() for file in (proxy.dir / "state").rglob("*rules")))
+
+
+def test_a_new_nginx_inherits_the_rules_of_a_survivor():
+    with Sites() as sites:
+        control, host, (survivor, lost) = sites.control, sites.hosts[0], sites.proxies
+        for service in "shop", "blog":
+            run_service(host, service)
+        run_service(host, "cart", "--tag", "v1", name="v1")
+        run_service(sites.hosts[1], "cart", "--tag", "v2", name="v2")
+        apply(control, OPEN_SHOP, site(BLOG, "blog"), site(CART, "cart"))
+        back_up(control)
+        run_ok(control, "split cart v1=100")
+        run_ok(control, "pause blog")
+        apply(control, CLOSED_SHOP)
+        await_saved_restriction(survivor)
+        for proxy in survivor, lost:
+            proxy.stop()
+        restore(control)
+
+        def check_inherited_rules(proxy):
+            until("the shop is served", lambda: proxy.get(SHOP) == "200 shop /", 60)
+            until("the cart is served", lambda: proxy.get(CART).startswith("200"), 60)
+            assert responses([proxy], SHOP, "/admin") == {"403"}
+            assert responses([proxy], CART) == {"200 v1 /"}
+            assert read_statuses([proxy], BLOG) == {"503"}
+
+        with GeneratedProxy(sites.cluster, "early", control.port) as early:
+            until("nginx does not wait for a report", lambda: early.get(SHOP, "/admin") == "200 shop /admin", 60)
+            early.reload_with({})
+            survivor.start()
+            until("the late report applies", lambda: early.get(SHOP, "/admin") == "403", 60)
+            check_inherited_rules(early)
+            await_problem(control, "early")
+            survivor.stop()
+            with GeneratedProxy(sites.cluster, "late", control.port) as late:
+                assert late.get(SHOP, "/admin") == "403"
+                check_inherited_rules(late)
+                until("the decision is applied", lambda: try_apply(control, OPEN_SHOP, options=["--force"]).returncode == 0, 60)
+                until("both nodes follow it", lambda: responses([early, late], SHOP, "/admin") == {"200 shop /admin"})
+                assert read_statuses([early, late], BLOG) == {"503"}
+
+
+@pytest.mark.full
+def test_the_previous_release_reads_the_copy_of_inherited_rules():
+    previous = previous_release.build()
+    namespaces.enter()
+    with Cluster() as cluster:
+        port, = free_ports(1)
+        control = cluster.add("c1", port, "control, host", "control: {bootstrap: true, unresponsive_grace: 8s}\n")
+        control.program = previous / "bin/hivemind"
+        until("c1 is ready", control.start().is_healthy)
+        with GeneratedProxy(cluster, "survivor", port, previous / "nginx/ngx_hivemind.so"):
+            run_service(control, "shop")
+            apply(control, OPEN_SHOP)
+            back_up(control)
+            apply(control, CLOSED_SHOP)
+            restore(control)
+            await_problem(control, "survivor")
+        with GeneratedProxy(cluster, "heir", port) as heir:
+            assert heir.get(SHOP, "/admin") == "403"
+            await_saved_restriction(heir)
+            heir.stop()
+            heir.values["module"] = previous / "nginx/ngx_hivemind.so"
+            heir.start()
+            until("a site is declared", lambda: try_apply(control, site(BLOG, "blog")).returncode == 0, 60)
+            until("nginx has a new table", lambda: heir.get(BLOG) == "502", 60)
+            assert responses([heir], SHOP, "/admin") == {"403"}
+
+
 @pytest.mark.full
 @pytest.mark.parametrize("restores_with_previous", [True, False])
 def test_pauses_follow_the_restored_state_in_a_mixed_cluster(restores_with_previous):

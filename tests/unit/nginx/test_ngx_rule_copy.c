@@ -14,6 +14,7 @@ struct history {
     struct world lost;
     struct world restored;
     struct hm_rule_copy copy;
+    struct hm_rule_copy heir; /* of a new nginx */
 };
 
 static void history_fini(struct history *history)
@@ -21,6 +22,7 @@ static void history_fini(struct history *history)
     world_fini(&history->lost);
     world_fini(&history->restored);
     hm_rule_copy_fini(&history->copy);
+    hm_rule_copy_fini(&history->heir);
 }
 
 static void begin_backup(struct world *world)
@@ -202,15 +204,19 @@ TEST(a_provisional_marker_is_not_final)
 
 /* ---- reports and the cleanup ---- */
 
-static void write_report(struct history *history)
+static void report_as(struct world *world, const char *node, const struct hm_kept_rules *kept)
 {
     HM_LOCAL(hm_buf, value);
-    hm_kept_report_write(&history->copy.kept, &view_of(&history->restored)->records, &value);
-    struct hm_change change = {hm_name_of(HM_SCOPE_KEPT_RULES), hm_bytes_of_text("w1"), true,
+    hm_kept_report_write(kept, &view_of(world)->records, &value);
+    struct hm_change change = {hm_name_of(HM_SCOPE_KEPT_RULES), hm_bytes_of_text(node), true,
                                hm_buf_view(&value)};
-    assert_int_equal(
-        apply(&history->restored, &HM_MSG(request_write, .changes = &change, .changes_count = 1)),
-        HM_OK);
+    assert_int_equal(apply(world, &HM_MSG(request_write, .changes = &change, .changes_count = 1)),
+                     HM_OK);
+}
+
+static void write_report(struct history *history)
+{
+    report_as(&history->restored, "w1", &history->copy.kept);
 }
 
 /* Returns true if a marker remains. */
@@ -300,6 +306,179 @@ TEST(a_malformed_list_yields_only_its_valid_names)
                                   "\1\1y\0";
     hm_kept_rules_decode(&kept, (struct hm_bytes){list, sizeof list - 1});
     assert_names(&kept, "web");
+}
+
+static void assert_site(const struct hm_kept_rules *kept, struct world *world, const char *name,
+                        const char *expected)
+{
+    const struct hm_record *rule =
+        hm_records_of(&kept->records, HM_SCOPE_SITES, hm_bytes_of_text(name));
+    assert_true(hm_text_is(
+        hm_kept_rules_find_site(kept, &view_of(world)->records, rule, &world->arena), expected));
+}
+
+TEST(a_redirect_without_its_kept_site_is_listed_under_its_target)
+{
+    HM_LOCAL(history, history);
+    HM_LOCAL(hm_kept_rules, forged);
+    struct world *world = &history.restored;
+    begin_history(&history);
+    forged.generation = restore(world).generation;
+    assert_kept(&history, ALL_NAMES);
+    assert_site(&history.copy.kept, world, BLOG, BLOG);
+    assert_site(&history.copy.kept, world, WWW, "");
+    hm_records_load(&forged.records, record_of(&history.lost, HM_SCOPE_SITES, WWW));
+    assert_site(&forged, world, WWW, SHOP);
+    assert_int_equal(write_record(world, HM_SCOPE_RESTORE, "site " SHOP, ""), HM_OK);
+    hm_kept_rules_release(&forged, &view_of(world)->records, nullptr);
+    assert_names(&forged, "");
+}
+
+/* ---- inheritance ---- */
+
+/* Only the saved copy survives each update, as after a restart. */
+static void assert_inherited(struct history *history, const char *expected)
+{
+    struct hm_rule_copy *heir = &history->heir;
+    hm_kept_rules_fini(&heir->kept);
+    heir->is_inheriting = false;
+    hm_rule_copy_update(heir, view_of(&history->restored), true);
+    assert_names(&heir->kept, expected);
+}
+
+static void report_split(struct world *world, const char *node, uint64_t generation,
+                         const char *service, const char *split)
+{
+    HM_LOCAL(hm_kept_rules, kept);
+    kept.generation = generation;
+    hm_records_load(&kept.records,
+                    &(struct hm_record){hm_name_of(HM_SCOPE_SPLITS), hm_bytes_of_text(service),
+                                        hm_bytes_of_text(split)});
+    report_as(world, node, &kept);
+}
+
+static void assert_inherited_split(const struct history *history, const char *expected)
+{
+    const struct hm_record *rule =
+        hm_records_of(&history->heir.kept.records, HM_SCOPE_SPLITS, hm_bytes_of_text("shop"));
+    assert_true(hm_text_is(rule->value, expected));
+}
+
+TEST(a_new_nginx_keeps_the_reported_rules_as_its_own_until_their_decision)
+{
+    HM_LOCAL(history, history);
+    HM_LOCAL(hm_kept_report, merged);
+    struct world *world = &history.restored;
+    begin_history(&history);
+    restore(world);
+    assert_kept(&history, ALL_NAMES);
+    write_report(&history);
+    assert_inherited(&history, ALL_NAMES);
+    report_as(world, "w1", &(struct hm_kept_rules){});
+    assert_inherited(&history, ALL_NAMES);
+    report_as(world, "new", &history.heir.kept);
+    hm_kept_reports_merge(&merged, &view_of(world)->records, nullptr);
+    assert_names(&merged.rules, ALL_NAMES);
+    assert_int_equal(write_record(world, HM_SCOPE_RESTORE, "site " SHOP, ""), HM_OK);
+    assert_inherited(&history, BLOG " " WIKI " shop");
+}
+
+TEST(a_late_report_adds_names_also_after_a_repeated_restore)
+{
+    for (int is_repeated = 0; is_repeated < 2; is_repeated++) {
+        HM_LOCAL(history, history);
+        begin_history(&history);
+        restore(&history.restored);
+        assert_inherited(&history, "");
+        if (is_repeated) {
+            restore(&history.restored);
+        }
+        assert_inherited(&history, "");
+        assert_kept(&history, ALL_NAMES);
+        write_report(&history);
+        assert_inherited(&history, ALL_NAMES);
+    }
+}
+
+TEST(the_first_report_of_a_name_counts)
+{
+    HM_LOCAL(history, history);
+    struct world *world = &history.restored;
+    begin_backup(world);
+    const uint64_t generation = restore(world).generation;
+    report_split(world, "w2", generation, "shop", "v2=100\n");
+    report_split(world, "w3", generation, "shop", "v3=100\n");
+    assert_inherited(&history, "shop");
+    report_split(world, "w0", generation, "blog", "v1=100\n");
+    report_split(world, "w1", generation, "shop", "v1=100\n");
+    assert_inherited(&history, "blog shop");
+    assert_inherited_split(&history, "v2=100\n");
+}
+
+TEST(an_nginx_with_a_copy_inherits_nothing)
+{
+    for (int had_inherited = 0; had_inherited < 2; had_inherited++) {
+        HM_LOCAL(history, history);
+        struct world *world = &history.restored;
+        begin_backup(world);
+        if (had_inherited) {
+            restore(world);
+            assert_inherited(&history, "");
+            assert_true(history.heir.is_inheriting);
+            assert_true(clean_up(world, 1));
+            assert_false(clean_up(world, 1 + HM_RESTORE_RETENTION_MS));
+        }
+        assert_inherited(&history, "");
+        report_split(world, "w1", restore(world).generation, "shop", "v1=100\n");
+        assert_inherited(&history, "");
+        assert_false(history.heir.is_inheriting);
+    }
+}
+
+/* The backup was made while the split of an earlier restore was undecided. */
+static uint64_t restore_with_report(struct world *world)
+{
+    begin_backup(world);
+    report_split(world, "lost", restore(world).generation, "shop", "v1=100\n");
+    return restore(world).generation;
+}
+
+TEST(a_report_in_the_backup_is_ignored_after_a_current_report)
+{
+    HM_LOCAL(history, history);
+    restore_with_report(&history.restored);
+    report_as(&history.restored, "w1", &(struct hm_kept_rules){});
+    assert_inherited(&history, "");
+}
+
+TEST(a_report_in_the_backup_counts_until_a_survivor_has_a_later_rule)
+{
+    HM_LOCAL(history, history);
+    struct world *world = &history.restored;
+    const uint64_t generation = restore_with_report(world);
+    assert_inherited(&history, "shop");
+    assert_inherited_split(&history, "v1=100\n");
+    report_as(world, "new", &history.heir.kept);
+    report_split(world, "w1", generation, "shop", "v2=100\n");
+    assert_inherited(&history, "shop");
+    assert_inherited_split(&history, "v2=100\n");
+}
+
+TEST(ever_new_reports_do_not_exhaust_the_memory)
+{
+    HM_LOCAL(history, history);
+    HM_LOCAL(hm_buf, value);
+    struct world *world = &history.restored;
+    begin_backup(world);
+    const uint64_t generation = restore(world).generation;
+    hm_buf_printf(&value, "%*s", 250'000, "");
+    for (unsigned i = 0; i < 20; i++) {
+        HM_LOCAL(hm_buf, service);
+        hm_buf_printf(&service, "web%u", i);
+        report_split(world, "w1", generation, hm_buf_text(&service), hm_buf_text(&value));
+        hm_rule_copy_update(&history.heir, view_of(world), true);
+    }
+    assert_int_equal(history.heir.kept.records.count, 17);
 }
 
 /* ---- pauses ---- */
