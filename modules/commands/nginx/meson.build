@@ -24,6 +24,7 @@ module = {
     'private_ca_check.c',
     'private_ca_commands.c',
     'proxy_check.c',
+    'report_wait.c',
     'request_log_check.c',
     'secrets_backup.c',
     'site_reader.c',

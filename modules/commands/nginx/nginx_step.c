@@ -7,6 +7,7 @@
 #include "core/node/control/restore.h"
 #include "core/plugin_host/command_line/cli.h"
 #include "modules/commands/nginx/admin.h"
+#include "modules/commands/nginx/report_wait.h"
 #include "modules/lib/installed_software/nginx_includes.h"
 #include "modules/lib/installed_software/process_age.h"
 #include "modules/lib/installer/nginx_generator.h"
@@ -429,6 +430,7 @@ static int activate_files(struct hm_setup_steps *steps, const struct generated_f
     const struct hm_setup_plan *plan = steps->plan;
     bool is_edited = files->sites.previous_state == HM_GENERATED_EDITED;
     HM_LOCAL(hm_buf, earlier);
+    hm_setup_await_reports(plan);
     find_last_emergency(&plan->nginx, &earlier);
     if (!plan->systemd) {
         steps->needs_manual_start =

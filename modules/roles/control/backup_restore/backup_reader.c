@@ -123,9 +123,9 @@ void hm_backup_reader_describe_splits(const struct hm_backup_check *check, struc
     }
     if (lines.size) {
         hm_buf_printf(out,
-                      "  - The backup has these traffic splits, which a new nginx applies. If no "
-                      "listed version still runs, its clients get status 502 until you change the "
-                      "split, or run `hivemind split NAME --clear`:\n%s",
+                      "  - The backup has these traffic splits, which apply if no nginx has "
+                      "survived. If no listed version still runs, clients then get status 502 "
+                      "until you change the split, or run `hivemind split NAME --clear`:\n%s",
                       hm_buf_text(&lines));
     }
 }
@@ -147,7 +147,7 @@ void hm_backup_reader_describe_pauses(const struct hm_backup_check *check, struc
         hm_buf_printf(out,
                       "  - The backup pauses these services, whose clients get status 503%s until "
                       "you run `hivemind resume NAME`: %s\n",
-                      hm_backup_reader_keeps_pauses(check) ? " from a new nginx" : "",
+                      hm_backup_reader_keeps_pauses(check) ? ", if no nginx has survived," : "",
                       hm_buf_text(&names));
     }
 }

@@ -306,8 +306,8 @@ static void note_kept_rules(const struct restore *restore, const struct hm_backu
     hm_buf_printf(
         restore->notes,
         "  - Run `hivemind doctor`: nginx keeps the %s that changed after "
-        "the backup until you choose a version. A new nginx uses the backup's version, so "
-        "first run `hivemind site apply` with each of your files%s.\n",
+        "the backup until you choose a version. If no nginx has survived, the backup's version "
+        "applies: run `hivemind site apply` with each of your files%s.\n",
         keeps_pauses ? "sites, splits and pauses" : "sites and splits",
         keeps_pauses ? ", and `hivemind pause` for each service that is still in maintenance" : "");
 }
