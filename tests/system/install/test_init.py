@@ -385,7 +385,7 @@ def test_a_lost_cluster_is_restored_on_a_new_machine():
         one.run("rm -r /var/lib/hivemind/old")
         for ms in 40, 60, 100, 200, 400:
             one.run(f"timeout --signal=KILL {ms / 1000} {command}", check=False, text=key)
-        print(one.run(command, text=key).stdout)
+        print(one.run(command, text=key, timeout=120).stdout)  # waits 30 seconds for the stopped nginx of two
         assert one.run("hivemind store get blog a x").stdout == "1\n", "its rows are those of the backup"
         assert is_answered("web.home.test") and fetch("web.home.test")[0] == 502, "nothing listens there yet"
         assert "alice" in one.run("hivemind names check printer").stdout, "its role is there, too"
