@@ -125,7 +125,7 @@ static void add_offer(struct draft *draft, const struct hm_site_declaration *sit
     draft->work += 1 + site->routes_count;
     if (selects_service(draft, site, path) &&
         hm_bytes_equal(hm_site_backend_path(site, path), page->prefix) &&
-        !hm_site_find_redirect(site, path)) {
+        !hm_site_redirects_path(site, path)) {
         extend_offer(draft, site, path, &page->direct);
         return;
     }

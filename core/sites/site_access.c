@@ -42,7 +42,9 @@ struct hm_name_rules hm_name_rules_find(hm_declaration_finder *find, const void 
     HM_LOCAL(hm_buf, wildcard);
     for (size_t cursor = 0;
          !rules.source.size && hm_site_next_wildcard(name, &cursor, &wildcard);) {
-        if (find(context, hm_buf_view(&wildcard), arena, &declared)) {
+        /* A wildcard that only redirects states no clients, so it must not replace the guards. */
+        if (find(context, hm_buf_view(&wildcard), arena, &declared) &&
+            !hm_site_only_redirects(&declared.site)) {
             inherit_rules(&rules, &declared.site, arena);
         }
     }

@@ -226,7 +226,9 @@ bool hm_site_declaration_is_valid(const struct hm_site_declaration *site,
 {
     *error = (struct hm_site_error){0};
     note_error(error, HM_SITE_FIELD_NAME, 0, find_name_error(site->name));
-    note_error(error, HM_SITE_FIELD_SERVICE, 0, find_service_error(&site->service));
+    if (!hm_site_only_redirects(site)) { /* otherwise the key's row checks the service */
+        note_error(error, HM_SITE_FIELD_SERVICE, 0, find_service_error(&site->service));
+    }
     note_error(error, HM_SITE_FIELD_ALLOW, 0, find_allow_error(site->allow));
     check_options(error, site, HM_SITE_FIELD_OPTIONS, 0, &site->options);
     for (uint32_t i = 0; i < site->redirects_count && !error->message; i++) {

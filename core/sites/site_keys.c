@@ -481,6 +481,43 @@ static struct hm_key_error check_deny(const struct hm_site_declaration *site,
     return (struct hm_key_error){};
 }
 
+/* ---- redirect ---- */
+
+static const char *find_site_redirect_error(const struct hm_site_declaration *site)
+{
+    const struct hm_site_options *options = &site->options;
+    if (!is_url(options->redirect) || contains_any(options->redirect, "?")) {
+        return "expected a URL such as https://new.example, with at most 512 ASCII characters, and "
+               "without spaces, a query or a fragment";
+    }
+    if (hm_site_owner_is_service(&site->service)) {
+        return "a site cannot have both `service` and `redirect`";
+    }
+    if (site->routes_count) {
+        return "a site that only redirects cannot have routes. To redirect only some paths, give "
+               "the site a `service`, and give those routes a `redirect`";
+    }
+    if (!hm_text_is(site->allow, HM_ALLOW_ANY) || options->deny.size || options->states_login) {
+        return "a site that only redirects admits every client: remove `allow`, `deny` and `login`";
+    }
+    if (options->states_body_size || options->timeout_ms) {
+        return "a site that only redirects has no backend: remove `max_body_size` and `timeout`";
+    }
+    return nullptr;
+}
+
+static struct hm_key_error check_redirect(const struct hm_site_declaration *site,
+                                          const struct hm_site_options *options)
+{
+    return (struct hm_key_error){options->redirect.size ? find_site_redirect_error(site) : nullptr};
+}
+
+static void describe_redirect(const struct hm_site_options *options, const char *separator,
+                              struct hm_buf *out)
+{
+    hm_buf_printf(out, "%sredirect to %.*s", separator, HM_TEXT(options->redirect));
+}
+
 /* ---- the table ---- */
 
 // clang-format off

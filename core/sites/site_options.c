@@ -232,9 +232,19 @@ bool hm_site_visit_headers(const struct hm_site_declaration *site, struct hm_byt
     return continues;
 }
 
-const struct hm_declared_route *hm_site_find_redirect(const struct hm_site_declaration *site,
-                                                      struct hm_bytes path)
+/* The front page redirects to exactly the URL's path, which may be a file. */
+static struct hm_path_redirect redirect_whole_site(struct hm_bytes url, struct hm_bytes path)
 {
+    const bool has_path = HM_SUM(url.data, url.size, byte, (size_t)(*byte == '/')) > 2;
+    return (struct hm_path_redirect){url, {path.data, has_path && hm_text_is(path, "/") ? 1 : 0}};
+}
+
+struct hm_path_redirect hm_site_find_redirect(const struct hm_site_declaration *site,
+                                              struct hm_bytes path)
+{
+    if (hm_site_only_redirects(site)) {
+        return redirect_whole_site(site->options.redirect, path);
+    }
     const struct hm_declared_route *longest = NULL;
     HM_EACH(site->routes, site->routes_count, route) {
         bool is_longer = !longest || route->prefix.size > longest->prefix.size;
@@ -243,7 +253,8 @@ const struct hm_declared_route *hm_site_find_redirect(const struct hm_site_decla
             longest = route;
         }
     }
-    return longest && longest->redirect.size ? longest : NULL;
+    return longest ? (struct hm_path_redirect){longest->redirect, longest->prefix}
+                   : (struct hm_path_redirect){};
 }
 
 /* ---- text ---- */
@@ -298,7 +309,8 @@ void hm_site_options_summarize(const struct hm_site_options *options, const char
 {
     HM_LOCAL(hm_buf, counts);
     HM_EACH(hm_site_keys, HM_COUNT(hm_site_keys), key) {
-        if (key->base == HM_SITE_OPTION_LOGIN || !hm_site_key_is_stated(key, options)) {
+        if (key->base == HM_SITE_OPTION_LOGIN || key->base == HM_SITE_OPTION_REDIRECT ||
+            !hm_site_key_is_stated(key, options)) {
             continue;
         }
         if (key->noun) {

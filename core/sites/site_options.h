@@ -93,10 +93,23 @@ typedef bool hm_header_visitor(void *context, const struct hm_response_header *h
  * returns false if the visitor returns false. */
 bool hm_site_visit_headers(const struct hm_site_declaration *site, struct hm_bytes path,
                            hm_header_visitor *visitor, void *context);
-/* Returns the route that redirects `path`, or NULL. A longer route with a service takes precedence.
- */
-const struct hm_declared_route *hm_site_find_redirect(const struct hm_site_declaration *site,
-                                                      struct hm_bytes path);
+
+/* The texts point into the declaration and the path. */
+struct hm_path_redirect {
+    struct hm_bytes target; /* a path or a URL; empty: the path is not redirected */
+    struct hm_bytes prefix; /* the start of the path that the target replaces; may be empty */
+};
+
+/* Returns the redirect of the whole site, or that of a route for `path`. A longer route with a
+ * service takes precedence. */
+struct hm_path_redirect hm_site_find_redirect(const struct hm_site_declaration *site,
+                                              struct hm_bytes path);
+
+[[nodiscard]] static inline bool hm_site_redirects_path(const struct hm_site_declaration *site,
+                                                        struct hm_bytes path)
+{
+    return hm_site_find_redirect(site, path).target.size > 0;
+}
 
 /* ---- text ---- */
 
@@ -104,6 +117,6 @@ const struct hm_declared_route *hm_site_find_redirect(const struct hm_site_decla
  * list or table. */
 void hm_site_options_describe(const struct hm_site_options *options, const char *separator,
                               struct hm_buf *out);
-/* Likewise, but omits the login, and only counts the items, as in "2 headers". */
+/* Likewise, but omits the login and the redirect, and only counts the items, as in "2 headers". */
 void hm_site_options_summarize(const struct hm_site_options *options, const char *separator,
                                struct hm_buf *out);

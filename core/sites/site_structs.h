@@ -19,9 +19,10 @@ struct hm_site_options {
     struct hm_response_header *headers;
     uint32_t headers_count;
     bool states_body_size;
-    uint64_t body_bytes_max; /* 0: unlimited */
-    uint32_t timeout_ms;     /* 0: not stated */
-    struct hm_bytes deny;    /* comma-separated networks */
+    uint64_t body_bytes_max;  /* 0: unlimited */
+    uint32_t timeout_ms;      /* 0: not stated */
+    struct hm_bytes deny;     /* comma-separated networks */
+    struct hm_bytes redirect; /* the URL to which the whole site redirects */
 };
 
 struct hm_declared_route {
@@ -44,6 +45,27 @@ struct hm_site_declaration {
     uint32_t routes_count;
     struct hm_site_options options;
 };
+
+/* The stored service of a site that only redirects. It is no valid service name, so no instance can
+ * have it. An empty name would mark an invalid record. */
+#define HM_SITE_NO_SERVICE "-"
+
+[[nodiscard]] static inline bool hm_site_only_redirects(const struct hm_site_declaration *site)
+{
+    return site->options.redirect.size > 0;
+}
+
+/* Returns false if `owner`, the service of a site or of a grant, is HM_SITE_NO_SERVICE. */
+[[nodiscard]] static inline bool hm_site_owner_is_service(const struct hm_name *owner)
+{
+    return !hm_name_is(owner, HM_SITE_NO_SERVICE);
+}
+
+/* Returns the owner as users see it: HM_SITE_NO_SERVICE becomes an empty name. */
+[[nodiscard]] static inline struct hm_name hm_site_shown_service(const struct hm_name *owner)
+{
+    return hm_site_owner_is_service(owner) ? *owner : (struct hm_name){};
+}
 
 /* The value of a record in scope control.sites. */
 struct hm_declared_name {

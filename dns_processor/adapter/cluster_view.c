@@ -464,7 +464,8 @@ bool hm_dns_cluster_has(struct hm_module_ctx *ctx, const struct hm_dns_view *vie
     while (!found && (at = hm_dns_walk_next(&walk, NULL))) {
         found = hm_text_is_within(at->key, (struct hm_bytes){(const uint8_t *)full_name, size}) &&
                 hm_module_vhost(ctx, at->key, &owner) &&
-                (!tag_filter->limited || has_service(view, tag_filter, &owner));
+                (!tag_filter->limited || !hm_site_owner_is_service(&owner) ||
+                 has_service(view, tag_filter, &owner));
     }
     return found;
 }

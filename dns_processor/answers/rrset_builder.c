@@ -3,6 +3,7 @@
 #include "dns_processor/dnssec/key.h"
 
 #include "core/service/tags/tags.h"
+#include "core/sites/site_structs.h"
 
 #include <string.h>
 
@@ -173,14 +174,14 @@ static bool collect_host(struct hm_dns_build *build, const struct hm_dns_forward
 }
 
 /* Collects a virtual host if the zone publishes an instance of its service. The same condition
- * applies if the virtual host resolves to nginx. */
+ * applies if the virtual host resolves to nginx. A site that only redirects needs no instance. */
 static bool collect_vhost(struct hm_dns_build *build, const struct hm_dns_forward_zone *forward,
                           const char *name, const struct hm_name *service)
 {
     struct hm_dns_targets *targets = &build->targets;
     struct hm_name owner = service ? *service : (struct hm_name){0};
     bool seen = build->view.vhost(build->view.context, name, &owner, targets);
-    if (!seen || !forward->config.tag_filter.limited) {
+    if (!seen || !forward->config.tag_filter.limited || !hm_site_owner_is_service(&owner)) {
         return seen;
     }
     bool is_proxied = targets->address_count > 0;

@@ -76,10 +76,10 @@ static void print_source(struct hm_cli *cli, const json_t *answer)
     } else if (*records_of) {
         hm_cli_print(cli, "source: records of %s in zone %s", records_of, zone);
     } else {
-        bool is_vhost = strcmp(holder, "vhost") == 0;
-        hm_cli_print(cli, "source: %s%s%s in zone %s",
-                     is_vhost ? "virtual host of service" : holder, *service ? " " : "", service,
-                     zone);
+        if (strcmp(holder, "vhost") == 0) {
+            holder = *service ? "virtual host of service" : "virtual host that only redirects,";
+        }
+        hm_cli_print(cli, "source: %s%s%s in zone %s", holder, *service ? " " : "", service, zone);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "core/service/instance_entry.h"
 #include "core/service/refusing_port.h"
 #include "core/service/site_settings.h"
+#include "core/sites/site_structs.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/adapter/role_records.h"
@@ -363,7 +364,8 @@ static json_t *describe_name(struct hm_module_ctx *ctx, const struct hm_dns_map 
     struct source source;
     const char *text = HM_DNS_NAME_TEXT(name);
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(map, name);
-    bool has_owner = hm_module_vhost(ctx, hm_bytes_of_text(text), &owner);
+    (void)hm_module_vhost(ctx, hm_bytes_of_text(text), &owner);
+    owner = hm_site_shown_service(&owner);
     const struct hm_dns_tag_filter *tag_filter = hm_dns_build_find_tag_filter(build, name);
     find_source(map, build, name, type, &owner, &source);
     if (tag_filter->limited && strcmp(source.holder, holders[HM_DNS_HOLDER_NONE]) == 0 &&
@@ -380,7 +382,7 @@ static json_t *describe_name(struct hm_module_ctx *ctx, const struct hm_dns_map 
                   zone ? HM_DNS_NAME_TEXT(hm_dns_zone_name(zone)) : NULL, "holder", source.holder,
                   "records_of", *source.records_of ? source.records_of : NULL, "service",
                   source.service.size ? source.service.text : NULL, "vhost_of",
-                  has_owner ? owner.text : NULL, "shown_tags", list_tags(tag_filter));
+                  owner.size ? owner.text : NULL, "shown_tags", list_tags(tag_filter));
     if (type) {
         add_answer(ctx, map, name, type, &source, tag_filter, json);
     }

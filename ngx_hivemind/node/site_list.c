@@ -120,9 +120,10 @@ static void put_site(struct hm_buf *out, const struct hm_records *records, struc
     hm_buf_append_text(out, "{\"site\":");
     put_string(out, name);
     hm_buf_append_text(out, ",\"service\":");
-    put_string(out, hm_name_bytes(&site->declaration.service));
+    const struct hm_name service = hm_site_shown_service(&site->declaration.service);
+    put_string(out, hm_name_bytes(&service));
     hm_buf_append_text(out, ",\"redirect\":");
-    put_string(out, site->target);
+    put_string(out, site->target.size ? site->target : site->declaration.options.redirect);
     hm_buf_append_text(out, ",\"routes\":[");
     put_routes(out, site);
     hm_buf_append_text(out, "],\"allowlists\":[");

@@ -1,5 +1,7 @@
 #include "ngx_hivemind/routing/table_json.h"
 
+#include "core/sites/site_structs.h"
+
 #include <inttypes.h>
 
 static void put_endpoint(struct hm_buf *out, const struct hm_table_endpoint *endpoint)
@@ -42,7 +44,8 @@ static bool put_route(struct hm_buf *out, const struct hm_route *route, bool fir
     if (route->kind == HM_ROUTE_SERVICE) {
         is_complete = put_service(out, route);
     } else {
-        struct hm_name service = hm_route_service(route);
+        const struct hm_name owner = hm_route_service(route);
+        const struct hm_name service = hm_site_shown_service(&owner);
         hm_buf_append_text(out, ",\"service\":");
         hm_utf8_put_json(out, service.text, service.size);
     }

@@ -101,6 +101,9 @@ static void put_waiting(const struct hm_node *node, const struct hm_service *ser
             hm_buf_printf(out, "%svirtual host %.*s is not granted: it needs a declaration%s",
                           out->size ? ", " : "", HM_TEXT(vhost),
                           required & HM_SITE_RESTRICTED ? " with an allowlist" : "");
+        } else if (!hm_site_owner_is_service(&owner)) {
+            hm_buf_printf(out, "%svirtual host %.*s is not granted: it is declared as a redirect",
+                          out->size ? ", " : "", HM_TEXT(vhost));
         } else if (owner.size && !hm_name_equal(&owner, &service->name) &&
                    !hm_site_is_declared_for(&node->view->records, vhost, &service->name)) {
             hm_buf_printf(out, "%svirtual host %.*s is not granted: it belongs to service %s",

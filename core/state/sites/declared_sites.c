@@ -189,8 +189,10 @@ bool hm_declarations_forbid_claim(const struct hm_records *records, const struct
     if (is_forbidden && reason) {
         const struct hm_name owner = hm_site_owner_of(records, claim->key);
         snprintf(reason, HM_REASON_BYTES,
-                 "%.*s is declared for service %s: to change that, use `hivemind site apply`",
-                 hm_state_display_size(claim->key), (const char *)claim->key.data, owner.text);
+                 "%.*s is declared %s%s: to change that, use `hivemind site apply`",
+                 hm_state_display_size(claim->key), (const char *)claim->key.data,
+                 hm_site_owner_is_service(&owner) ? "for service " : "as a redirect",
+                 hm_site_shown_service(&owner).text);
     }
     return is_forbidden;
 }

@@ -212,13 +212,19 @@ static bool check_new_name(struct hm_site_batch *batch, const struct hm_records 
         return hm_site_batch_refuse(batch, REFUSAL(NOT_ALLOWED, planned->change, name), "%s",
                                     reason);
     }
-    if (owner.size && !is_own && !takes_over) {
-        return hm_site_batch_refuse(batch, REFUSAL(TAKEN, planned->change, name),
-                                    "%.*s belongs to service %s: to move the name to service %s, "
-                                    "use --take-over",
-                                    HM_TEXT(name), owner.text, planned->after.site.service.text);
+    if (owner.size == 0 || is_own || takes_over) {
+        return true;
     }
-    return true;
+    if (hm_site_only_redirects(&planned->after.site)) {
+        return hm_site_batch_refuse(batch, REFUSAL(TAKEN, planned->change, name),
+                                    "%.*s belongs to service %s: to redirect the name instead, use "
+                                    "--take-over",
+                                    HM_TEXT(name), owner.text);
+    }
+    return hm_site_batch_refuse(batch, REFUSAL(TAKEN, planned->change, name),
+                                "%.*s belongs to service %s: to move the name to service %s, use "
+                                "--take-over",
+                                HM_TEXT(name), owner.text, planned->after.site.service.text);
 }
 
 /* Leaves one entry for each name. A declaration replaces the deletion of its name, so a name can

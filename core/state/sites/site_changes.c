@@ -71,7 +71,7 @@ static void add_use(struct hm_records *uses, const struct hm_site_declaration *s
                     const struct hm_name *service, enum hm_site_use use)
 {
     HM_LOCAL(hm_buf, key);
-    if (service->size == 0) {
+    if (service->size == 0 || !hm_site_owner_is_service(service)) {
         return;
     }
     hm_site_use_write_key(service, use, site->name, &key);

@@ -32,7 +32,8 @@ static struct hm_site_declaration read_site(const struct hm_record *record, stru
         return (struct hm_site_declaration){};
     }
     const struct hm_declared_name name = hm_declared_name_read(record, arena);
-    return name.target.size ? (struct hm_site_declaration){} : name.site;
+    const bool is_redirect = name.target.size || hm_site_only_redirects(&name.site);
+    return is_redirect ? (struct hm_site_declaration){} : name.site;
 }
 
 static unsigned find_dependency(const struct hm_site_declaration *site,

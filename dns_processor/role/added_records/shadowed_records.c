@@ -1,5 +1,6 @@
 /* Logs a warning when static records are shadowed by a service, virtual host or host with the
  * same name. `hivemind dns list` shows all shadowed records. */
+#include "core/sites/site_structs.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/answers/rebuild_queue.h"
 #include "dns_processor/records/zone_image.h"
@@ -167,9 +168,11 @@ static void warn_of_name_conflict(const struct hm_dns *dns, const char *zone,
     HM_LOCAL(hm_buf, line);
     if (hm_dns_cluster_is_declared(dns->ctx, hm_buf_text(&vhost))) {
         hm_buf_printf(&line,
-                      "%.*s is a declared site of service %s, so the name does not resolve to the "
+                      "%.*s is a declared site %s%s, so the name does not resolve to the "
                       "instances of service %s. Their SRV records are not affected\n",
-                      HM_TEXT(vhost), owner.text, service.text);
+                      HM_TEXT(vhost),
+                      hm_site_owner_is_service(&owner) ? "of service " : "that only redirects",
+                      hm_site_shown_service(&owner).text, service.text);
     } else if (has_owner) {
         hm_buf_printf(
             &line,

@@ -81,7 +81,11 @@ static void describe_allow(struct hm_bytes allow, struct hm_buf *out)
 
 static void describe_rules(const struct hm_site_declaration *site, struct hm_buf *out)
 {
-    hm_buf_printf(out, "declared for service %s,", site->service.text);
+    if (hm_site_only_redirects(site)) {
+        hm_buf_append_text(out, "declared without a service,");
+    } else {
+        hm_buf_printf(out, "declared for service %s,", site->service.text);
+    }
     describe_allow(site->allow, out);
     hm_site_options_describe(&site->options, ", ", out);
     HM_EACH(site->routes, site->routes_count, route) {

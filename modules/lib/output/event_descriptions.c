@@ -1,6 +1,7 @@
 /* Describes events in a sentence, with names and addresses in place of ids and structs. */
 #include "core/base/utf8.h"
 #include "core/service/availability_text.h"
+#include "core/sites/site_structs.h"
 #include "core/state/authorization/authorization.h"
 #include "core/state/authorization/name_lists.h"
 #include "core/state/membership/departures.h"
@@ -217,6 +218,12 @@ static void put_departure(struct hm_buf *out, struct hm_bytes value)
     }
 }
 
+static bool is_grant_of_redirect(const struct hm_change *change)
+{
+    return hm_name_is(&change->scope, HM_SCOPE_VHOSTS) &&
+           hm_text_is(change->value, HM_SITE_NO_SERVICE);
+}
+
 static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
                        const struct hm_change *change)
 {
@@ -246,6 +253,8 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
         hm_buf_append_text(out, " changed");
     } else if (rules) {
         put_declared_value(hosts, out, rules, change);
+    } else if (is_grant_of_redirect(change)) {
+        hm_buf_append_text(out, " only redirects");
     } else if (hm_name_is(&change->scope, HM_SCOPE_VHOSTS)) {
         hm_buf_printf(out, " belongs to service %.*s", HM_TEXT(change->value));
     } else if (hm_name_is(&change->scope, HM_SCOPE_LOST_SERVICES)) {
@@ -411,6 +420,8 @@ static json_t *make_record_details(const struct hm_event_hosts *hosts,
         json_object_set_new(record, "deleted", json_true());
     } else if (is_revoked_token(change)) {
         json_object_set_new(record, "revoked", json_true());
+    } else if (is_grant_of_redirect(change)) {
+        json_object_set_new(record, "service", json_string(""));
     } else if (hm_name_is(&change->scope, HM_SCOPE_VHOSTS)) {
         json_object_set_new(record, "service", make_plain_string(change->value));
     } else if (rules && rules->describe && !rules->is_secret) {

@@ -48,10 +48,12 @@ static json_t *collect_rules(const struct hm_site_declaration *site)
     if (!site) {
         return rules;
     }
-    if (site->service.size) {
-        add_rule(rules, "service", hm_name_bytes(&site->service));
+    if (!hm_site_only_redirects(site)) {
+        if (site->service.size) {
+            add_rule(rules, "service", hm_name_bytes(&site->service));
+        }
+        add_rule(rules, "allow", hm_site_spell_allow(site->allow));
     }
-    add_rule(rules, "allow", hm_site_spell_allow(site->allow));
     add_options(rules, &site->options);
     HM_EACH(site->redirects, site->redirects_count, redirect) {
         add_rule(rules, "redirect from", redirect->name);

@@ -102,14 +102,16 @@ bool hm_compared_names_are_new_and_alike(const struct hm_compared_name *a,
     return are_rules_equal(&renamed, b->rules[HM_AFTER]);
 }
 
-static bool is_declared_site(const struct hm_name_rules *rules)
+bool hm_name_rules_declare_pages(const struct hm_name_rules *rules)
 {
-    return rules && rules->traits & HM_SITE_DECLARED && rules->target.size == 0;
+    return rules && rules->traits & HM_SITE_DECLARED && rules->target.size == 0 &&
+           !hm_site_only_redirects(&rules->site);
 }
 
 bool hm_compared_name_loses_allowlist(const struct hm_compared_name *name)
 {
-    return is_declared_site(name->rules[HM_BEFORE]) && !is_declared_site(name->rules[HM_AFTER]) &&
+    return hm_name_rules_declare_pages(name->rules[HM_BEFORE]) &&
+           !hm_name_rules_declare_pages(name->rules[HM_AFTER]) &&
            hm_site_restricts_clients(&name->rules[HM_BEFORE]->site);
 }
 

@@ -36,7 +36,10 @@ struct hm_compared_name {
     struct hm_instance_tally *tallies[HM_SIDES];
 };
 
-/* Returns true if the name is a site with an allowlist or a login, and its declaration ends. */
+/* Returns true for a declared name that has a service of its own. `rules` may be nullptr. */
+[[nodiscard]] bool hm_name_rules_declare_pages(const struct hm_name_rules *rules);
+/* Returns true if the name is a site with an allowlist or a login, and its declaration ends or
+ * becomes a redirect. */
 bool hm_compared_name_loses_allowlist(const struct hm_compared_name *name);
 
 /* Returns true if the change creates both names, with the same rules, as from a template. */

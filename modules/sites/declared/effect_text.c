@@ -122,7 +122,8 @@ static void describe_outage(const struct hm_site_effect *effect, struct hm_buf *
     if (!hm_bytes_equal(served, effect->name)) {
         hm_buf_printf(out, "redirects to %.*s, which returns status 502: ", HM_TEXT(served));
     } else if (effect->vacancy == HM_SITE_VACANCY_STOPPED ||
-               effect->vacancy == HM_SITE_VACANCY_UNLISTED) {
+               effect->vacancy == HM_SITE_VACANCY_UNLISTED ||
+               (effect->before.rules && hm_site_only_redirects(&effect->before.rules->site))) {
         hm_buf_append_text(out, "begins to return status 502: ");
     } else {
         hm_buf_append_text(out, "loses its last instance: ");
@@ -308,7 +309,10 @@ static void describe_bypass(const struct hm_site_effect *effect, struct hm_buf *
 
 static void describe_deletion(const struct hm_site_effect *effect, struct hm_buf *out)
 {
-    hm_buf_printf(out, "the site %.*s is deleted, and ", HM_TEXT(effect->name));
+    const bool redirects =
+        effect->after.rules && hm_site_only_redirects(&effect->after.rules->site);
+    hm_buf_printf(out, "the site %.*s %s, and ", HM_TEXT(effect->name),
+                  redirects ? "becomes a public redirect" : "is deleted");
     if (!effect->other.rules) {
         bool has_login = hm_site_has_login(&effect->before.rules->site);
         hm_buf_printf(out, "its %s end", has_login ? "logins and allowlists" : "allowlists");
@@ -335,12 +339,12 @@ static void put_location(const struct hm_site_location *location, struct hm_buf 
         hm_buf_append_text(out, "absent");
         return;
     }
-    const struct hm_declared_route *route =
+    const struct hm_path_redirect redirect =
         hm_site_find_redirect(&location->rules->site, location->path.path);
     if (location->rules->target.size) {
         hm_buf_printf(out, "redirect to %.*s (", HM_TEXT(location->rules->target));
-    } else if (route) {
-        hm_buf_printf(out, "redirect to %.*s (", HM_TEXT(route->redirect));
+    } else if (redirect.target.size) {
+        hm_buf_printf(out, "redirect to %.*s (", HM_TEXT(redirect.target));
     } else {
         hm_buf_printf(out, "%s %.*s (%zu instance%s, ", location->path.service->text,
                       HM_TEXT(location->path.backend_path), location->instances.count,

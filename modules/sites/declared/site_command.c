@@ -350,6 +350,8 @@ static void add_rows(struct hm_cli *cli, const struct hm_site_inventory *invento
     const struct hm_site_declaration *site = &rules.site;
     if (rules.target.size) {
         hm_buf_printf(&backend, "redirect to %.*s", HM_TEXT(rules.target));
+    } else if (hm_site_only_redirects(site)) {
+        hm_buf_printf(&backend, "redirect to %.*s", HM_TEXT(site->options.redirect));
     } else {
         bool is_reserved =
             entry->source == HM_SITE_SOURCE_LOST || entry->source == HM_SITE_SOURCE_RESERVED;
@@ -433,6 +435,11 @@ static int run_schema(struct hm_cli *)
 {
     json_t *schema = hm_show_settings_schema(&hm_site_file_schema, "Hivemind site file");
     json_object_set_new(schema, "required", json_pack("[s]", "sites"));
+    /* The value of `sites` is a list of sites, or a single site. */
+    json_t *site_rule = json_pack("{s:{s:[s]}}", "dependentRequired", "service", "allow");
+    json_object_set_new(site_rule, "items", json_copy(site_rule));
+    json_t *sites = json_object_get(json_object_get(schema, "properties"), "sites");
+    json_array_append_new(json_object_get(sites, "allOf"), site_rule);
     hm_json_print(schema);
     return EXIT_OK;
 }
@@ -454,8 +461,8 @@ static const struct hm_cli_command apply_command = {
     .arguments = "FILE..",
     .help = "declare the sites in files",
     .doc =
-        "Declare the sites in FILE, with their routes, allowlists, logins and options. FILE is "
-        "YAML or JSON; - reads standard input. For a directory, the command reads the files "
+        "Declare the sites in FILE, with their routes, redirects, allowlists, logins and options. "
+        "FILE is YAML or JSON; - reads standard input. For a directory, the command reads the files "
         "*.yaml, *.yml and *.json. The command prints the difference, and commits all changes or "
         "none.\vWithout --force, the command refuses to leave a name or route without instances, "
         "or newly with only instances that are drained, stopped or excluded by a split. It also "

@@ -15,11 +15,6 @@ static bool is_redirect(const struct hm_name_rules *rules)
     return rules && rules->target.size;
 }
 
-static bool is_declared_site(const struct hm_name_rules *rules)
-{
-    return is_declared(rules) && !is_redirect(rules);
-}
-
 /* ---- instances ---- */
 
 /* Rule 6 takes precedence over rule 2, whose cure would give a preview the production instances. */
@@ -78,6 +73,9 @@ static bool introduces_service(const struct hm_site_location *location)
 static enum hm_readiness rate_path(struct hm_compared_sites *sites, enum hm_compared_side side,
                                    const struct hm_site_location *location)
 {
+    if (location->rules && hm_site_only_redirects(&location->rules->site)) {
+        return HM_READINESS_SERVING;
+    }
     enum hm_readiness login = hm_compared_sites_rate_login(sites, side, location);
     return hm_min(location->instances.readiness, login);
 }
@@ -154,7 +152,7 @@ static void check_instances(struct hm_compared_sites *sites, const struct hm_com
                                ? introduces_service(&after)
                                : hm_site_states_login(&after.rules->site, path);
     /* Unless the path gets worse, the warning about its parent or its target suffices. */
-    if (is_declared_site(name->rules[HM_AFTER]) && selects_service) {
+    if (hm_name_rules_declare_pages(name->rules[HM_AFTER]) && selects_service) {
         report_vacancy(sites, HM_SITE_EFFECT_NO_INSTANCE, name, &after, readiness);
     }
 }
@@ -206,10 +204,9 @@ static bool has_same_backend(const struct hm_site_location *a, const struct hm_s
     if (is_redirect(a->rules) || is_redirect(b->rules)) {
         return hm_bytes_equal(a->rules->target, b->rules->target);
     }
-    const struct hm_declared_route *first = hm_site_find_redirect(&a->rules->site, a->path.path);
-    const struct hm_declared_route *second = hm_site_find_redirect(&b->rules->site, b->path.path);
-    if (first || second) {
-        return first && second && hm_bytes_equal(first->redirect, second->redirect);
+    if (a->path.is_redirected || b->path.is_redirected) {
+        return hm_bytes_equal(hm_site_find_redirect(&a->rules->site, a->path.path).target,
+                              hm_site_find_redirect(&b->rules->site, b->path.path).target);
     }
     return hm_site_paths_share_page(&a->path, &b->path) && a->instances.count == b->instances.count;
 }
@@ -248,7 +245,7 @@ static void compare_path(struct hm_compared_sites *sites, const struct hm_compar
         !hm_compared_sites_includes(sites, &after, &before)) {
         (void)hm_compared_sites_report(sites, HM_SITE_EFFECT_CHANGED, name, path);
     }
-    if (opens && !is_redirect(after.rules) &&
+    if (opens && !is_redirect(after.rules) && !hm_site_only_redirects(&after.rules->site) &&
         !keeps_users(sites, &before.path.audience, &after.path.audience) &&
         hm_path_set_add(opened, name, path, &sites->effects->arena)) {
         (void)hm_compared_sites_report(sites, HM_SITE_EFFECT_OPENED, name, path);
@@ -333,7 +330,8 @@ static void check_deletion(struct hm_compared_sites *sites, const struct hm_comp
     }
     const struct hm_compared_name *target = follow_redirect(sites, name, HM_AFTER);
     bool is_wildcard = hm_bytes_has_prefix(name->name, hm_bytes_of_text("*"));
-    bool is_renamed = target != name && target->rules[HM_AFTER] && !is_wildcard;
+    bool is_renamed =
+        target != name && hm_name_rules_declare_pages(target->rules[HM_AFTER]) && !is_wildcard;
     if (is_renamed && !find_wider_path(sites, name, target, &wider)) {
         return;
     }
@@ -398,7 +396,7 @@ static void check_omitted_keys(struct hm_compared_sites *sites, const struct hm_
                                struct hm_text_map *opened)
 {
     const struct hm_name_rules *before = name->rules[HM_BEFORE], *after = name->rules[HM_AFTER];
-    if (!is_declared_site(before) || !is_declared_site(after)) {
+    if (!hm_name_rules_declare_pages(before) || !hm_name_rules_declare_pages(after)) {
         return;
     }
     for (size_t i = 0; i <= before->site.routes_count; i++) {

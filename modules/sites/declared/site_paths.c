@@ -88,7 +88,7 @@ struct hm_site_path hm_site_path_resolve(struct hm_allowlist_operations *lists,
                                  .service = hm_site_service_of(site, route),
                                  .backend_path = hm_site_backend_path(site, path),
                                  .audience = find_audience(lists, site, path),
-                                 .is_redirected = hm_site_find_redirect(site, path) != NULL};
+                                 .is_redirected = hm_site_redirects_path(site, path)};
 }
 
 bool hm_site_paths_share_page(const struct hm_site_path *a, const struct hm_site_path *b)

@@ -115,7 +115,7 @@ static bool find_in_records(const void *records, struct hm_bytes name, struct hm
 
 static bool has_redirect(const struct hm_declared_name *name)
 {
-    return name->target.size ||
+    return name->target.size || hm_site_only_redirects(&name->site) ||
            HM_FIND(name->site.routes, name->site.routes_count, route, route->redirect.size);
 }
 

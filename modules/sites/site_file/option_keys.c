@@ -142,12 +142,12 @@ static struct hm_key_error read_key(const struct hm_conf_node *map, const struct
     return error;
 }
 
-struct hm_site_options hm_site_options_read(const struct hm_conf_node *map, struct hm_arena *arena,
-                                            struct hm_conf_errors *errors)
+struct hm_site_options hm_site_options_read(const struct hm_conf_node *map, bool is_route,
+                                            struct hm_arena *arena, struct hm_conf_errors *errors)
 {
     struct hm_site_options options = {};
     HM_EACH(hm_site_keys, HM_COUNT(hm_site_keys), base) {
-        if (base->member || !find_value(map, base)) {
+        if (base->member || (is_route && base->is_site_only) || !find_value(map, base)) {
             continue;
         }
         const struct hm_site_key *key = select_form(map, base);

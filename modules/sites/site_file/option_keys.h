@@ -9,8 +9,8 @@
 /* Parses the keys in the map of a site or a route, without the checks of their rows. Adds an error
  * for a malformed key, and omits that key. The result points into `arena`. Tables are sorted, so
  * that their order in a file is no change. */
-struct hm_site_options hm_site_options_read(const struct hm_conf_node *map, struct hm_arena *arena,
-                                            struct hm_conf_errors *errors);
+struct hm_site_options hm_site_options_read(const struct hm_conf_node *map, bool is_route,
+                                            struct hm_arena *arena, struct hm_conf_errors *errors);
 /* Returns the value in `map` that has the error of a struct hm_option_error. */
 const struct hm_conf_node *hm_site_options_locate(const struct hm_conf_node *map,
                                                   enum hm_site_option option, uint32_t item);

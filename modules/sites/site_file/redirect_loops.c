@@ -14,7 +14,7 @@ struct url {
     struct hm_bytes path;
 };
 
-/* Splits the value of a route's `redirect`. A port stays in the name, which no site then has. */
+/* Splits the value of a key `redirect`. A port stays in the name, which no site then has. */
 static struct url parse_target(struct hm_bytes name, struct hm_bytes target, struct hm_arena *arena)
 {
     if (target.data[0] == '/') {
@@ -41,13 +41,13 @@ static bool follow_redirect(const struct hm_declared_names *names, struct url *u
         url->name = found.target;
         return true;
     }
-    const struct hm_declared_route *route = hm_site_find_redirect(&found.site, url->path);
-    if (!route) {
+    const struct hm_path_redirect redirect = hm_site_find_redirect(&found.site, url->path);
+    if (redirect.target.size == 0) {
         return false;
     }
-    const struct hm_bytes rest = {url->path.data + route->prefix.size,
-                                  url->path.size - route->prefix.size};
-    *url = parse_target(url->name, route->redirect, arena);
+    const struct hm_bytes rest = {url->path.data + redirect.prefix.size,
+                                  url->path.size - redirect.prefix.size};
+    *url = parse_target(url->name, redirect.target, arena);
     if (rest.size) {
         HM_LOCAL(hm_buf, path);
         bool ends_with_slash = url->path.data[url->path.size - 1] == '/';
@@ -73,20 +73,30 @@ static bool is_endless(const struct hm_declared_names *names, struct url url, st
     return true;
 }
 
+static bool is_newly_endless(struct url start, const struct hm_declared_names *names,
+                             const struct hm_declared_names *before, struct hm_buf *why)
+{
+    HM_LOCAL(hm_buf, chain);
+    HM_LOCAL(hm_buf, old_chain);
+    if (!is_endless(names, start, &chain) || (before && is_endless(before, start, &old_chain))) {
+        return false;
+    }
+    hm_buf_printf(why, "clients would be redirected forever: %.*s... Remove one of these redirects",
+                  HM_TEXT(chain));
+    return true;
+}
+
 bool hm_site_has_new_redirect_loop(const struct hm_site_declaration *site,
                                    const struct hm_declared_names *names,
                                    const struct hm_declared_names *before, struct hm_buf *why)
 {
+    if (hm_site_only_redirects(site)) {
+        const struct url front_page = {site->name, hm_bytes_of_text("/")};
+        return is_newly_endless(front_page, names, before, why);
+    }
     HM_EACH(site->routes, site->routes_count, route) {
-        HM_LOCAL(hm_buf, chain);
-        HM_LOCAL(hm_buf, old_chain);
         const struct url start = {site->name, route->prefix};
-        if (route->redirect.size && is_endless(names, start, &chain) &&
-            !(before && is_endless(before, start, &old_chain))) {
-            hm_buf_printf(why,
-                          "clients would be redirected forever: %.*s... Remove one of these "
-                          "redirects",
-                          HM_TEXT(chain));
+        if (route->redirect.size && is_newly_endless(start, names, before, why)) {
             return true;
         }
     }

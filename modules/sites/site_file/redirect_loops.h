@@ -11,9 +11,9 @@ struct hm_declared_names {
     const void *context;
 };
 
-/* Returns true, and appends an error message, if a request for the prefix of one of the site's
- * routes is redirected forever in `names`, but not in `before`, which may be nullptr. Every loop
- * is found at one of its sites. */
+/* Returns true, and appends an error message, if a request for the site's front page or for one of
+ * its routes is redirected forever in `names`, but not in `before`, which may be nullptr. Every
+ * loop is found at one of its sites. */
 bool hm_site_has_new_redirect_loop(const struct hm_site_declaration *site,
                                    const struct hm_declared_names *names,
                                    const struct hm_declared_names *before, struct hm_buf *why);

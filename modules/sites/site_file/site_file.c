@@ -35,11 +35,11 @@ static const struct hm_conf_schema route_schema = {route_keys, HM_COUNT(route_ke
 static const struct hm_conf_key site_keys[] = {
     {"name", HM_CONF_DOMAIN, .unit = "wildcard", .required = true,
      .help = "virtual host, which may be a wildcard"},
-    {"service", HM_CONF_SERVICE, .required = true,
+    {"service", HM_CONF_SERVICE, .one_of = "backend", .required = true,
      .help = "service that receives the requests that match no route"},
-    {"allow", HM_CONF_TEXT, HM_CONF_LIST, .required = true,
+    {"allow", HM_CONF_TEXT, HM_CONF_LIST,
      .help = "clients that may use the site: any, none, or a list of addresses, CIDR prefixes and "
-             "the keyword private"},
+             "the keyword private; required with `service`"},
     {"redirects", HM_CONF_DOMAIN, HM_CONF_LIST, .unit = "wildcard",
      .help = "further names, which redirect to the site"},
     {"routes", HM_CONF_MAP, HM_CONF_LIST, .child = &route_schema,
@@ -120,6 +120,19 @@ static struct hm_bytes read_allow(struct hm_arena *arena, const struct hm_conf_n
     return hm_arena_copy(arena, hm_bytes_of_text(hm_buf_text(&list)));
 }
 
+static struct hm_bytes read_site_allow(struct hm_arena *arena, const struct hm_conf_node *map,
+                                       struct hm_conf_errors *errors)
+{
+    if (hm_conf_is_set(map, "allow")) {
+        return read_allow(arena, map, errors);
+    }
+    if (!hm_conf_is_set(map, "redirect")) {
+        hm_conf_error(errors, &map->origin, "this entry of 'sites' needs the key 'allow' (%s)",
+                      hm_conf_row(&hm_site_schema, "allow")->help);
+    }
+    return hm_bytes_of_text(HM_ALLOW_ANY);
+}
+
 /* A pasted no-break space would leave the intended path without the rules of the route. */
 static struct hm_bytes read_prefix(struct hm_arena *arena, const struct hm_conf_node *route,
                                    struct hm_conf_errors *errors)
@@ -141,13 +154,14 @@ static struct hm_site_declaration read_site(struct hm_arena *arena, const struct
 {
     const struct hm_conf_node *redirects = hm_conf_get(map, "redirects");
     const struct hm_conf_node *routes = hm_conf_get(map, "routes");
+    const char *service = hm_conf_text(map, "service");
     struct hm_site_declaration site = {
         .name = hm_site_copy_name(arena, hm_conf_text(map, "name")),
-        .service = read_service(hm_conf_text(map, "service")),
-        .allow = read_allow(arena, map, errors),
+        .service = read_service(service ? service : HM_SITE_NO_SERVICE),
+        .allow = read_site_allow(arena, map, errors),
         .redirects = hm_arena_alloc(arena, redirects->count, sizeof *site.redirects),
         .routes = hm_arena_alloc(arena, routes->count, sizeof *site.routes),
-        .options = hm_site_options_read(map, arena, errors),
+        .options = hm_site_options_read(map, false, arena, errors),
     };
     for (const struct hm_conf_node *item = redirects->first; item; item = item->next) {
         site.redirects[site.redirects_count++].name = hm_site_copy_name(arena, item->text);
@@ -162,7 +176,7 @@ static struct hm_site_declaration read_site(struct hm_arena *arena, const struct
             .allow = has_allow ? read_allow(arena, item, errors) : hm_bytes_of_text(""),
             .omits_allow = !has_allow,
             .redirect = hm_arena_copy(arena, hm_bytes_of_text(redirect ? redirect : "")),
-            .options = hm_site_options_read(item, arena, errors),
+            .options = hm_site_options_read(item, true, arena, errors),
         };
     }
     return site;
@@ -344,6 +358,9 @@ json_t *hm_site_to_json(const struct hm_site_declaration *site)
         json_pack("{s:o, s:o, s:o, s:o, s:o}", "name", hm_json_text(site->name), "service",
                   hm_json_name(&site->service), "allow", hm_site_allow_to_json(site->allow),
                   "redirects", redirects, "routes", routes);
+    if (hm_site_only_redirects(site)) {
+        json_object_del(json, "service");
+    }
     hm_site_options_to_json(&site->options, json);
     return json;
 }
@@ -395,9 +412,11 @@ void hm_site_write_route(const struct hm_declared_route *route, struct hm_buf *o
 static void put_site(struct hm_buf *out, const struct hm_site_declaration *site)
 {
     hm_site_write_scalar(out, "  - name: ", site->name);
-    hm_site_write_scalar(out, "\n    service: ", hm_name_bytes(&site->service));
-    hm_buf_append_text(out, "\n    ");
-    hm_site_write_allow(site->allow, out);
+    if (!hm_site_only_redirects(site)) {
+        hm_site_write_scalar(out, "\n    service: ", hm_name_bytes(&site->service));
+        hm_buf_append_text(out, "\n    ");
+        hm_site_write_allow(site->allow, out);
+    }
     hm_site_options_write(&site->options, "\n    ", out);
     hm_buf_append_text(out, "\n");
     if (site->redirects_count) {

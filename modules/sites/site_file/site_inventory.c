@@ -201,6 +201,9 @@ json_t *hm_site_inventory_describe(const struct hm_site_inventory *inventory,
     HM_LOCAL(hm_arena, arena);
     const struct hm_name_rules rules = hm_site_inventory_rules(inventory, entry, &arena);
     json_t *site = hm_site_to_json(&rules.site);
+    if (hm_site_only_redirects(&rules.site)) {
+        json_object_set_new(site, "service", json_string("")); /* a stable key */
+    }
     if (hm_name_rules_guards(&rules, guards).size) {
         json_object_set_new(site, "allow", describe_clients(&rules, guards, hm_bytes_of_text("/")));
     }

@@ -25,8 +25,9 @@ static bool check_subject(const struct hm_site_policy *policy, struct hm_bytes s
 static bool check_scope(const struct hm_site_policy *policy, const struct hm_site_declaration *site,
                         struct hm_buf *why)
 {
+    const struct hm_name service = hm_site_shown_service(&site->service);
     return check_subject(policy, site->name, true, why) &&
-           check_subject(policy, hm_name_bytes(&site->service), false, why) &&
+           check_subject(policy, hm_name_bytes(&service), false, why) &&
            check_subject(policy, hm_name_bytes(&site->options.login.service), false, why) &&
            !HM_FIND(site->redirects, site->redirects_count, redirect,
                     !check_subject(policy, redirect->name, true, why)) &&

@@ -5,6 +5,7 @@
 
 #define SHOP_WITH(more) "{name: 'shop.example', service: shop, allow: any, " more "}, "
 #define DIGEST          "pw1-0123456789abcdef0123456789abcdef"
+#define TO_NEW          "redirect: 'https://new.example', "
 #define LOGIN           "login: {service: sso, path: /check}"
 
 /* ---- keys ---- */
@@ -170,6 +171,32 @@ TEST(the_expansion_of_aliases_is_bounded)
 
 /* ---- redirects ---- */
 
+TEST(a_site_that_only_redirects_has_no_backend_and_no_restrictions)
+{
+    static const struct {
+        const char *keys;
+        const char *message;
+    } rows[] = {
+        {"redirect: /new", "expected a URL"},
+        {"redirect: new.example", "expected a URL"},
+        {"redirect: 'https://new.example/?a'", "expected a URL"},
+        {"redirect: ''", "redirect"},
+        {"allow: any", "one of these keys: service, redirect"},
+        {TO_NEW "service: shop", "mutually exclusive"},
+        {TO_NEW "routes: [{prefix: /a, service: a}]", "cannot have routes"},
+        {TO_NEW "allow: private", "admits every client"},
+        {TO_NEW "deny: [203.0.113.7]", "admits every client"},
+        {TO_NEW LOGIN, "admits every client"},
+        {TO_NEW "timeout: 5s", "has no backend"},
+        {"service: '-', allow: any", "service"},
+    };
+    HM_EACH(rows, HM_COUNT(rows), row) {
+        HM_LOCAL(hm_buf, text);
+        hm_buf_printf(&text, "sites: [{name: old.example, %s}]", row->keys);
+        assert_refused(hm_buf_view(&text), row->message);
+    }
+}
+
 #define DOCS_WITH(more) "{name: docs.example, service: docs, allow: any, " more "}, "
 
 TEST(only_endless_redirects_are_loops)
@@ -178,6 +205,16 @@ TEST(only_endless_redirects_are_loops)
         const char *sites;
         bool is_loop;
     } rows[] = {
+        {"{name: new.example, " TO_NEW "}", true},
+        {"{name: old.example, " TO_NEW "}", false},
+        {"{name: old.example, " TO_NEW "redirects: [new.example]}", true},
+        {"{name: a.example, redirect: 'http://a.example/b'}", true},
+        {SHOP_WITH(
+             "routes: [{prefix: /a, redirect: 'https://old.example/b'}]") "{name: "
+                                                                          "old.example, redirect: "
+                                                                          "'https://shop.example/"
+                                                                          "a'}",
+         true},
         {SHOP_WITH("routes: [{prefix: /a, redirect: /b}, {prefix: /b, redirect: /a}]"), true},
         {SHOP_WITH("routes: [{prefix: /a, redirect: /b}, {prefix: /b, redirect: /c}]"), false},
         {SHOP_WITH("routes: [{prefix: /a, redirect: /b}, {prefix: /b/x, redirect: /a/x}]"), true},

@@ -54,7 +54,7 @@ static ngx_int_t refuse_request(ngx_http_request_t *r, const struct hm_name *ser
     const struct hm_bytes path = ngx_http_hivemind_get_path(r);
     const struct hm_name *service = hm_site_service_of(site, hm_site_find_route(site, path));
     struct hm_pause pause;
-    if (!hm_site_find_redirect(site, path) && refuses_client(r, service, &pause)) {
+    if (!hm_site_redirects_path(site, path) && refuses_client(r, service, &pause)) {
         return refuse_request(r, service, &pause);
     }
     const struct hm_site_login *logins[] = {request->logins.original, request->logins.current};

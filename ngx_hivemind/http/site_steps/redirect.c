@@ -57,14 +57,14 @@ static void write_rest_of_path(const ngx_http_request_t *r, struct hm_bytes pref
     }
 }
 
-static void write_route_target(ngx_http_request_t *r, const struct hm_declared_route *route,
-                               struct hm_buf *out)
+static void write_target(ngx_http_request_t *r, const struct hm_path_redirect *redirect,
+                         struct hm_buf *out)
 {
-    if (route->redirect.data[0] == '/') {
+    if (redirect->target.data[0] == '/') {
         ngx_http_hivemind_write_origin(r, out);
     }
-    hm_buf_append(out, route->redirect.data, route->redirect.size);
-    write_rest_of_path(r, route->prefix, out);
+    hm_buf_append(out, redirect->target.data, redirect->target.size);
+    write_rest_of_path(r, redirect->prefix, out);
     if (r->args.len) {
         hm_put_u8(out, '?');
         hm_buf_append(out, r->args.data, r->args.len);
@@ -76,13 +76,13 @@ static void write_route_target(ngx_http_request_t *r, const struct hm_declared_r
                                                           const struct hm_site *site)
 {
     HM_LOCAL(hm_buf, url);
-    const struct hm_declared_route *route =
+    const struct hm_path_redirect redirect =
         hm_site_find_redirect(&site->declaration, ngx_http_hivemind_get_path(r));
     if (site->target.size) {
         write_origin_of(r, site->target, &url);
         hm_buf_append(&url, r->unparsed_uri.data, r->unparsed_uri.len);
-    } else if (route) {
-        write_route_target(r, route, &url);
+    } else if (redirect.target.size) {
+        write_target(r, &redirect, &url);
     } else {
         return NGX_OK;
     }

@@ -60,10 +60,15 @@ class Committed:
 
     # ---- the six rules; model_routing.py has rule 4, and model_refusals.py has rule 5 ----
 
+    def source_of(self, site):
+        """Returns the declaration whose rules a name has, or None. A wildcard that only redirects passes on no rules."""
+        return next((self.declared[name] for name in matching_sites(site)
+                     if name in self.declared and (name == site or not self.declared[name].only_redirects)), None)
+
     def rules_of(self, site):
         """Rule 3. Returns a declaration, which is empty for a name without rules."""
         owner = self.owners.get(site, "")
-        source = next((self.declared[name] for name in matching_sites(site) if name in self.declared), None)
+        source = self.source_of(site)
         if not source:
             return Declaration(site, owner)
         if site in source.redirects:

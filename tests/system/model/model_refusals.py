@@ -7,7 +7,7 @@ from model_names import DOMAINS, GUEST, INTERNET, LOGIN_SERVICE, OFFICE, PASSWOR
 from model_reports import cause_of, list_routes, losses, sites_of
 from model_routing import (Router, backend_path, canonical_spelling, find_entry, find_option, find_redirect, find_route, find_service,
                            find_guards, guarding_routes, has_prefix, is_closed_by_guards, is_on_allowlists, needed_logins, route_allowlists)
-from model_rules import NOBODY, Registration, get_option, login_of
+from model_rules import NO_SERVICE, NOBODY, Registration, get_option, login_of
 
 # Any two different allowlists of the test differ in one of these addresses.
 ADDRESSES = (OFFICE, GUEST, "10.0.0.1", INTERNET, "198.51.100.1")
@@ -78,6 +78,8 @@ def list_entries(state, needs_login_service, ignored=()):
     With `needs_login_service`, a path whose login has no instance has no instances itself. Otherwise the login is an entry.
     Instances with one of the `ignored` conditions do not count."""
     def list_instances(service, site):
+        if service == NO_SERVICE:
+            return [NO_SERVICE]  # a site that only redirects always works
         return [instance for instance in Pool(state, service, site).instances if describe_instance(state, instance) not in ignored]
 
     entries = {}
@@ -141,7 +143,7 @@ def closes_undeclared_name(before, after):
 def is_renamed(before, after, old):
     """Whether the name of a deleted site redirects to a site that is as restricted."""
     target = after.committed.redirect_target(old.name)
-    if not target or old.name == WILDCARD:
+    if not target or old.name == WILDCARD or after.committed.declared[target].only_redirects:
         return False
     paths = {*list_paths(old), *list_paths(after.committed.declared[target])}
     return all(find_way(before, old.name, path).includes(find_way(after, target, path)) for path in paths)
@@ -194,7 +196,7 @@ def list_ways(state):
     router, ways = Router(state), {}
     for domain in DOMAINS:
         site = router.site_of(domain)
-        if not site or state.committed.redirect_target(site):
+        if not site or state.committed.redirect_target(site) or state.committed.owners[site] == NO_SERVICE:
             continue
         ways.update({(domain, path): find_way(state, site, path) for path in list_paths(state.committed.rules_of(site))})
     return ways
@@ -356,7 +358,7 @@ def permitted_refusals(before, after, name, declaration):
     change that opens a page, but is neither one of the manual's examples of a side effect nor stated in place."""
     old = before.committed.declared.get(name)
     deleted = [site for key, site in before.committed.declared.items() if key == site.name
-               and (key not in after.committed.declared or after.committed.redirect_target(key))]
+               and (key not in after.committed.declared or after.committed.redirect_target(key) or after.committed.declared[key].only_redirects)]
     if is_outage(before, after) or any(is_restricted(site) and not is_renamed(before, after, site) for site in deleted):
         return {True}
     if closes_undeclared_name(before, after):

@@ -124,7 +124,9 @@ def find_option(rules, path, key):
 
 
 def find_redirect(rules, path):
-    """Returns the route that redirects a path, or None."""
+    """Returns the route or the site that redirects a path, or None."""
+    if rules.only_redirects:
+        return rules
     entry, route = find_entry(rules, path, "redirect"), find_route(rules.routes, path)
     return entry if entry.prefix and not (route and len(route.prefix) > len(entry.prefix)) else None
 
@@ -185,7 +187,7 @@ def list_guarded_pages(declaration, service):
 
 def find_guards(committed, site):
     """Returns {prefix: its offers} for a name that has the guards of its service, and otherwise nothing."""
-    if any(name in committed.declared for name in matching_sites(site)):
+    if committed.source_of(site):
         return {}
     service, declarations = committed.owners[site], set(committed.declared.values())
 
@@ -276,7 +278,8 @@ class Router:
         if request.body_bytes and find_option(rules, path, "max_body_size") == "1K":
             return Expectation({413})
         if redirect := find_redirect(rules, path):
-            return Expectation({308}, location=f"http://{request.domain}{get_option(redirect, 'redirect')}{path[len(redirect.prefix):]}")
+            origin = "" if rules.only_redirects else f"http://{request.domain}"
+            return Expectation({308}, location=f"{origin}{get_option(redirect, 'redirect')}{path[len(redirect.prefix):]}")
         route = find_route(rules.routes, path)
         pool = Pool(self.state, find_service(rules, path), site, request.preview)
         instances, may_fail = pool.candidates()

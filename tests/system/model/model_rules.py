@@ -6,6 +6,8 @@ from model_names import LOGIN_SERVICE, PASSWORD_LOGIN
 
 # An allowlist is a tuple of addresses and "private".
 PUBLIC, NOBODY = (), ("none",)
+# The service of a site that only redirects. Such a site has the option `redirect`, with a URL that has no path.
+NO_SERVICE = "-"
 # The values of each option. A login is a name in LOGINS, and a header is the value of X-Frame-Options.
 OPTIONS = {"login": ("members", "operators", PASSWORD_LOGIN, "none"), "header": ("DENY", "SAMEORIGIN", ""), "max_body_size": ("1K", "0"),
            "timeout": ("30s",), "redirect": ("/moved",)}
@@ -53,6 +55,10 @@ class Declaration(typing.NamedTuple):
     @property
     def entries(self):
         return self, *self.routes
+
+    @property
+    def only_redirects(self):
+        return self.service == NO_SERVICE
 
     @property
     def has_login(self):

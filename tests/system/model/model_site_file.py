@@ -3,7 +3,7 @@
 import json
 
 from model_names import LOGIN_SERVICE, PASSWORD_LOGIN, USERS
-from model_rules import NOBODY, OPTIONS, PUBLIC, Declaration, Route
+from model_rules import NO_SERVICE, NOBODY, OPTIONS, PUBLIC, Declaration, Route
 
 
 def format_allowlist(allowlist):
@@ -49,13 +49,14 @@ def parse_route(route):
 
 
 def parse_site_file(text):
-    return [Declaration(site["name"], site["service"], parse_allowlist(site["allow"]), tuple(map(parse_route, site.get("routes", ()))),
+    return [Declaration(site["name"], site.get("service", NO_SERVICE), parse_allowlist(site["allow"]), tuple(map(parse_route, site.get("routes", ()))),
                         tuple(site.get("redirects", ())), parse_options(site))
             for site in json.loads(text)["sites"]]
 
 
 def format_site_file(declarations):
-    return json.dumps({"sites": [{"name": site.name, "service": site.service, "allow": format_allowlist(site.allowlist),
+    return json.dumps({"sites": [{"name": site.name, **({} if site.only_redirects else {"service": site.service}),
+                                  "allow": format_allowlist(site.allowlist),
                                   "routes": list(map(format_route, site.routes)), "redirects": site.redirects, **format_options(site)}
                                  for site in declarations]})
 

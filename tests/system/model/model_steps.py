@@ -12,6 +12,7 @@
     c1: hivemind announce SERVICE 0 --vhost SITE --take-over
     c1: site-apply SITE SERVICE [--allow NETWORK].. [--redirect NAME].. [--option KEY=VALUE].. [--prune SITE]
                    [--route PREFIX=[SERVICE][,strip][,any|NETWORK..][,KEY=VALUE]..]..     model_rules.py lists the options
+    c1: site-apply SITE - --option redirect=URL     a site that only redirects
     c1: site-delete SITE                            both site steps repeat a refused command with --force
     c1: site-reapply                                applies the output of `site export`
     c1: backup|restore                              the operator then chooses the restored sites, and ends the splits that differ

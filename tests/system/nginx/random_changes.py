@@ -54,6 +54,8 @@ def choose_sites(dice):
             sites.append(site(f"{name}.{ZONE}", name, *choose_routes(dice), **choose_options(dice), **choose_keys(dice, login=LOGIN)))
     if dice.chance(0.5):
         sites.append(site(f"orders.{ZONE}", "orders", **choose_options(dice)))
+    if dice.chance(0.5):
+        sites.append({"name": f"nobody.{ZONE}", "redirect": "https://new.example/start"})
     return sites
 
 

@@ -190,6 +190,26 @@ def test_a_deployment_waits_for_the_decision_and_the_advice_keeps_renamed_sites(
         assert refused.returncode == 1 and "previews, use --force" in refused.stderr, refused
 
 
+def test_sites_that_only_redirect_are_restored_and_kept():
+    def redirect(name, version):
+        return {"name": name, "redirect": f"https://{version}.example"}
+
+    with Sites() as sites:
+        control, proxies = sites.control, sites.proxies
+        apply(control, redirect(SHOP, "v1"), redirect(BLOG, "v1"))
+        back_up(control)
+        apply(control, redirect(SHOP, "v2"), redirect(WIKI, "v2"))
+        restore(control)
+        problem = await_problem(control, "h0-nginx", "h1-nginx")
+        assert SHOP in problem and WIKI in problem and BLOG not in problem, problem
+        assert responses(proxies, SHOP) == responses(proxies, WIKI) == {"308 https://v2.example/"}
+        assert responses(proxies, BLOG) == {"308 https://v1.example/"}
+
+        assert "2 changed" in apply(control, redirect(SHOP, "v1"), redirect(WIKI, "v2"))
+        assert responses(proxies, SHOP) == {"308 https://v1.example/"} and responses(proxies, WIKI) == {"308 https://v2.example/"}
+        assert not find_problem(control)
+
+
 def read_statuses(proxies, name, source="127.0.0.1"):
     return {response[:3] for response in responses(proxies, name, source=source)}
 

@@ -78,7 +78,9 @@ def test_an_invalid_file_is_reported_with_its_line(tmp_path, old, new, error):
 def test_the_schema_lists_the_required_fields():
     schema = json.loads(hivemind("site", "schema").stdout)
     site = schema["properties"]["sites"]["allOf"][0]["anyOf"][0]["items"]
-    assert site["required"] == ["name", "service", "allow"]
+    assert site["required"] == ["name"]
+    assert site["allOf"] == [{"oneOf": [{"required": ["service"]}, {"required": ["redirect"]}]}]
+    assert schema["properties"]["sites"]["allOf"][1]["items"] == {"dependentRequired": {"service": ["allow"]}}
     assert '"required": ["prefix"]' in json.dumps(site["properties"]["routes"])
 
 

@@ -360,6 +360,25 @@ TEST(an_unknown_key_in_the_rules_denies_the_site)
     }
 }
 
+TEST(a_site_without_a_service_reaches_the_workers_only_from_level_14)
+{
+    for (uint32_t level = HM_FEATURE_3_0; level <= HM_FEATURE_3_1; level++) {
+        HM_LOCAL(proxy, proxy);
+        proxy.world.feature = level;
+        struct world *world = start_proxy(&proxy);
+        struct hm_site_change change = declaration_of(world, SHOP, HM_SITE_NO_SERVICE, "any");
+        assert_int_equal(change_site(world, change), HM_SITE_REFUSAL_INVALID);
+        change.site.options.redirect = hm_bytes_of_text("https://new.example");
+        if (level == HM_FEATURE_3_0) {
+            assert_int_equal(change_site(world, change), HM_SITE_REFUSAL_FEATURE);
+            continue;
+        }
+        assert_int_equal(change_site(world, change), 0);
+        assert_false(is_closed(&proxy, HM_ROUTE_VHOST, SHOP));
+        assert_true(hm_text_is(proxy.site.declaration.options.redirect, "https://new.example"));
+    }
+}
+
 TEST(a_denylist_reaches_the_workers_only_from_level_13)
 {
     for (uint32_t level = HM_FEATURE_2_1; level <= HM_FEATURE_3_0; level++) {

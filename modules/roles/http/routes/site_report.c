@@ -50,7 +50,7 @@ static void add_uses(struct hm_site_report *report, const struct hm_listed_site 
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_name_rules rules = hm_site_inventory_rules(report->inventory, entry, &arena);
-    if (rules.target.size) {
+    if (rules.target.size || hm_site_only_redirects(&rules.site)) {
         return;
     }
     add_use(report, &rules, &rules.site.service);
@@ -289,7 +289,7 @@ static struct state judge_backend(const struct hm_site_report *report,
                                   const struct hm_name_rules *rules, struct hm_bytes path)
 {
     const struct hm_site_declaration *site = &rules->site;
-    if (rules->target.size || hm_site_find_redirect(site, path)) {
+    if (rules->target.size || hm_site_redirects_path(site, path)) {
         return (struct state){HM_SEVERITY_OK, "redirects", ""};
     }
     const struct hm_name *service = hm_site_service_of(site, hm_site_find_route(site, path));
@@ -385,10 +385,9 @@ static json_t *describe_path(const struct hm_site_report *report, const struct h
 {
     const struct hm_site_declaration *site = &rules->site;
     const struct hm_declared_route *route = hm_site_find_route(site, path);
-    const struct hm_declared_route *redirect = hm_site_find_redirect(site, path);
     const struct hm_site_login *login = hm_site_find_login(site, path).login;
     const struct hm_bytes target =
-        redirect && !rules->target.size ? redirect->redirect : rules->target;
+        rules->target.size ? rules->target : hm_site_find_redirect(site, path).target;
     HM_LOCAL(hm_buf, clients);
     hm_name_rules_find_clients(rules, report->guards, path, &clients);
     json_t *json = describe_state(judge_path(report, rules, path));

@@ -174,7 +174,8 @@ const struct hm_http_route hm_http_get_sites = {
             "nginx admits after it has combined all allowlists. For a name without rules, `allow` "
             "has the clients that the guards of its service admit to /, and `guards` has the "
             "`prefix` and `clients` of each other guard. `private_name` is true if the name also "
-            "refuses public peers. `guard_warning` is always empty",
+            "refuses public peers. `guard_warning` is always empty. A site that only "
+            "redirects has the key `redirect`, and an empty `service`",
     .handle = get_sites,
     .example = "$URL/sites",
     .answer = "[{" EXAMPLE_RULES(
