@@ -3,8 +3,8 @@
 
 /* A request to the role `control`, besides enum hm_split_request.
  *
- * The request has no body, and reviews all traffic splits. Returns one human-readable warning on
- * each line. */
+ * The request has no body, and reviews all traffic splits and declared sites. Returns one
+ * human-readable warning on each line. */
 #define HM_SETTING_REVIEW_REQUEST 16u
 
 /* Like HM_SETTING_REVIEW_REQUEST, for public services that share a port with a restricted service.

@@ -1,7 +1,9 @@
 #include "modules/sites/setting_review.h"
 
 #include "core/node/catalog/module_hosts.h"
+#include "core/state/sites/declared_sites.h"
 #include "modules/lib/instance_changes/split_protocols.h"
+#include "modules/sites/declared/index_script_review.h"
 
 #include <hivemind/records.h>
 
@@ -47,9 +49,21 @@ static void review_splits(const struct hm_module_ctx *ctx, struct hm_buf *out)
     }
 }
 
+static void review_sites(const struct hm_records *records, struct hm_buf *out)
+{
+    const struct hm_range sites = hm_records_range(records, HM_SCOPE_SITES);
+    size_t count = 0;
+    for (size_t i = sites.first; i < sites.end && count < WARNINGS_MAX; i++) {
+        HM_LOCAL(hm_arena, arena);
+        const struct hm_declared_name name = hm_declared_name_read(records->items[i], &arena);
+        count += hm_index_script_list(&name.site, out);
+    }
+}
+
 void hm_setting_review_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     HM_LOCAL(hm_buf, warnings);
     review_splits(ctx, &warnings);
+    review_sites(hm_module_records(ctx), &warnings);
     hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&warnings)});
 }

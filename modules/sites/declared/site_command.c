@@ -462,13 +462,14 @@ static const struct hm_cli_command apply_command = {
     .help = "declare the sites in files",
     .doc =
         "Declare the sites in FILE, with their routes, redirects, allowlists, logins and options. "
-        "FILE is YAML or JSON; - reads standard input. For a directory, the command reads the files "
+        "FILE is YAML or JSON; - reads standard input. For a directory, the command reads the "
+        "files "
         "*.yaml, *.yml and *.json. The command prints the difference, and commits all changes or "
         "none.\vWithout --force, the command refuses to leave a name or route without instances, "
         "or newly with only instances that are drained, stopped or excluded by a split. It also "
         "refuses to open a restricted "
-        "path or page by omitting `allow` or `login`, to open an nginx upstream with service=, and "
-        "to delete a restricted site. For the "
+        "path or page by omitting `allow` or `login`, to open an nginx upstream with service=, "
+        "to delete a restricted site, and to restrict only the index.php of a path. For the "
         "exceptions, see \"What commands refuse\" in `hivemind help sites`.\n\nRun the command "
         "on a control node. It waits until every nginx applies the change. After --timeout (at "
         "most 45s), it lists the nginx nodes that have not applied the change, and fails; the "

@@ -9,6 +9,7 @@
 #include "modules/sites/declared/decision_preview.h"
 #include "modules/sites/declared/effect_text.h"
 #include "modules/sites/declared/guard_review.h"
+#include "modules/sites/declared/index_script_review.h"
 #include "modules/sites/declared/login_support.h"
 #include "modules/sites/declared/open_route_review.h"
 #include "modules/sites/declared/password_review.h"
@@ -188,17 +189,20 @@ static void warn_of_added_instances(const struct hm_site_effects *effects, json_
     }
 }
 
-static void warn_of_open_routes(const struct hm_records *records, const struct hm_site_batch *batch,
-                                json_t *warnings)
+static void review_routes(const struct hm_records *records, const struct hm_site_batch *batch,
+                          json_t *effects, json_t *warnings)
 {
+    json_auto_t *bypasses = json_array(); /* has its own limit */
     HM_EACH(batch->names, batch->name_count, planned) {
         if (planned->action == HM_SITE_DECLARE && planned->after.site.routes_count) {
             HM_LOCAL(hm_arena, arena);
             struct hm_declared_name before = {};
             (void)hm_declared_name_find(records, planned->name, &arena, &before);
             hm_open_route_review_warn(&before.site, &planned->after.site, warnings);
+            hm_index_script_review(&before.site, &planned->after.site, bypasses);
         }
     }
+    json_array_extend(effects, bypasses);
 }
 
 static json_t *describe_refusal(enum hm_status status, struct hm_bytes reason, json_int_t change)
@@ -237,7 +241,7 @@ static void compare_records(const struct hm_module_ctx *ctx, const struct hm_rec
     warn_of_added_instances(&effects, warnings);
     hm_login_support_review(ctx, &preview->batch, list, warnings);
     hm_password_review_warn(hm_module_records(ctx), &preview->batch, warnings);
-    warn_of_open_routes(before, &preview->batch, warnings);
+    review_routes(before, &preview->batch, list, warnings);
     hm_guard_review(before, preview, list);
     hm_upstream_review(&view, preview, list);
     add_new_items(json_object_get(review, "effects"), list);

@@ -1,5 +1,6 @@
 unit_tests += [
   ['comparison_work', files('test_comparison_work.c'), [site_requests, state, output]],
+  ['index_scripts', files('test_index_scripts.c'), [site_requests, state, output]],
   ['login_comparison', files('test_login_comparison.c'), [site_requests, state, output]],
   ['open_routes', files('test_open_routes.c'), [site_requests, state, output]],
   ['rollback', files('test_rollback.c', '../traffic/rollback.c'), [base, jansson]],

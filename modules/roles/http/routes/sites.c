@@ -208,7 +208,8 @@ const struct hm_http_route hm_http_post_sites = {
             "or release (of a reservation). `opens` lists the paths that admit more clients. "
             "`effects` compares the requests before and after. The `kind` changed has the "
             "`severity` info; opened, bypassed and no_instance have warning; outage, side_effect, "
-            "deleted_allowlist and incomplete have requires_force. Without `force`, such an effect "
+            "deleted_allowlist, ineffective and incomplete have requires_force. Without `force`, "
+            "such an effect "
             "causes status 409, with the same object and the key `error`. `difference`, `message` "
             "and `warnings` are human-readable. The status is 202 if the change is committed, but "
             "the nginx nodes in `missing` have not applied it",
