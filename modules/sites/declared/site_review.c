@@ -7,6 +7,7 @@
 #include "core/plugin_host/output/json.h"
 #include "core/state/sites/declared_sites.h"
 #include "modules/sites/declared/decision_preview.h"
+#include "modules/sites/declared/direct_port_review.h"
 #include "modules/sites/declared/effect_text.h"
 #include "modules/sites/declared/guard_review.h"
 #include "modules/sites/declared/index_script_review.h"
@@ -242,6 +243,7 @@ static void compare_records(const struct hm_module_ctx *ctx, const struct hm_rec
     hm_login_support_review(ctx, &preview->batch, list, warnings);
     hm_password_review_warn(hm_module_records(ctx), &preview->batch, warnings);
     review_routes(before, &preview->batch, list, warnings);
+    hm_direct_port_review_warn(ctx, before, preview, warnings);
     hm_guard_review(before, preview, list);
     hm_upstream_review(&view, preview, list);
     add_new_items(json_object_get(review, "effects"), list);

@@ -56,7 +56,7 @@ def fetch_packages(*packages):
 
 # Packages that single recipes need.
 NEEDED = {"test_quick_start_works_as_written": ("curl", "bind9-dnsutils"),
-          "test_the_cluster_of_the_readme_works_as_written": ("curl",),
+          "test_the_cluster_of_the_readme_works_as_written": ("curl", "busybox-static"),
           "test_caddy_and_traefik_guide_works_as_written": ("podman", "iptables", "docker-compose", "busybox-static", "curl", "openssl"),
           "test_https_guide_gives_every_nginx_the_certificate": ("certbot",),
           "test_certbot_uses_a_dns_provider": ("certbot", "python3-certbot-dns-cloudflare"),
@@ -145,15 +145,15 @@ def test_the_cluster_of_the_readme_works_as_written():
         recipe.next("sh")  # test_packages.py builds and installs the packages
         for host in one, two:
             install(host, "nginx")
-        take_packages(one)
+            take_packages(host)
         one.run("apt-get install -y curl", timeout=400)
-        two.write("/etc/nginx/conf.d/web.conf", WEB % (8080, "web on m2"))
+        two.run("apt-get install -y busybox-static", timeout=400)
+        two.run("mkdir -p /srv/web && echo 'web on m2' >/srv/web/index.html")
+        two.run("systemd-run /bin/busybox httpd -f -p 127.0.0.1:8080 -h /srv/web")
         token = re.search(r"hivemind join (hm1-\S+)", recipe.run(one))[1]
         output = two.run(recipe.next("sh").replace("TOKEN", token), timeout=120).stdout
         assert "`hivemind help declared-sites`" in output and "site apply" not in output, output
-        announce = recipe.next("sh")
-        assert f"add a service:   {announce}" in output, output
-        two.run(announce)
+        recipe.run(two)
         password, digest = read_password(one.run("set -e\n" + recipe.next("sh").replace("--private-ca", "--private-ca --yes")).stdout)
         one.run(recipe.next("sh").replace("DIGEST", digest))
         request = recipe.next("sh").strip()
@@ -162,6 +162,7 @@ def test_the_cluster_of_the_readme_works_as_written():
             assert is_answered(host, "www.home.arpa")
             refused = request.replace("alice", "alice:wrong").replace("localhost", host.address)
             until("each nginx asks for the password", lambda: "401 Unauthorized" in one.run(f"{refused} || true").stdout)
+        assert "web on m2" not in one.run(f"curl -s http://{two.address}:8080/ http://{two.address}:8081/ || true").stdout
 
 
 def test_home_server_guide_works_as_written():
