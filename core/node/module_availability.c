@@ -1,9 +1,12 @@
-/* Implements <hivemind/availability.h> and core/private_api/availability_calls.h. */
+/* Implements <hivemind/availability.h> and core/private_api/availability_calls.h, and finds the
+ * gateway of a service for core/private_api/site_calls.h. */
 #include "core/node/catalog/catalog.h"
+#include "core/node/catalog/module_hosts.h"
 #include "core/node/catalog/service_index.h"
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/runtime/node_struct.h"
 #include "core/private_api/availability_calls.h"
+#include "core/private_api/site_calls.h"
 #include "core/service/refusals.h"
 
 static const struct hm_indexed_service *find_offer(const struct hm_module_ctx *ctx,
@@ -16,6 +19,14 @@ static const struct hm_indexed_service *find_offer(const struct hm_module_ctx *c
 bool hm_module_has_verified_members(const struct hm_module_ctx *ctx)
 {
     return hm_liveness_sweep_has_verified_all(ctx->node);
+}
+
+struct hm_service_gateway hm_module_find_gateway(const struct hm_module_ctx *ctx,
+                                                 const struct hm_name *service)
+{
+    const struct hm_catalog *catalog = ctx->node->catalog;
+    return catalog ? hm_module_hosts_gateway(hm_catalog_offers(catalog), service)
+                   : (struct hm_service_gateway){};
 }
 
 bool hm_module_is_unresponsive(const struct hm_module_ctx *ctx, struct hm_bytes member)

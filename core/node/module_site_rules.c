@@ -36,3 +36,9 @@ bool hm_module_site_selects(const struct hm_site_selector *site, const struct hm
         hm_service_scope(hm_module_hosts_service(&owner), site->is_service_declared);
     return hm_instance_serves(&scope, &site->destination);
 }
+
+struct hm_service_gateway hm_committed_find_gateway(const struct hm_committed_hosts *hosts,
+                                                    const struct hm_name *service)
+{
+    return hm_module_hosts_gateway(hm_module_hosts_index(hosts), service);
+}

@@ -26,3 +26,13 @@ struct hm_site_selector hm_module_site_selector(const struct hm_records *records
 /* Returns true if an instance serves the virtual host. `instance` is the field `service` of an
  * hm_module_instance, which identifies the instance. */
 bool hm_module_site_selects(const struct hm_site_selector *site, const struct hm_name *instance);
+
+struct hm_committed_hosts;
+
+/* Finds the gateway of a service in the node's catalog, in a time that does not depend on the
+ * number of hosts. */
+[[nodiscard]] struct hm_service_gateway hm_module_find_gateway(const struct hm_module_ctx *ctx,
+                                                               const struct hm_name *service);
+/* Likewise for the committed configs of the hosts. */
+[[nodiscard]] struct hm_service_gateway
+hm_committed_find_gateway(const struct hm_committed_hosts *hosts, const struct hm_name *service);

@@ -60,3 +60,10 @@ struct hm_instance_scope hm_service_scope(const struct hm_service *instance,
 /* Returns true if the instance serves a destination of its service. */
 bool hm_instance_serves(const struct hm_instance_scope *scope,
                         const struct hm_destination *destination);
+
+/* The *gateway* of a service is the only host that announces the service, if each instance has an
+ * address of its own. Such an address may be on a bridge that only this host's machine reaches. */
+struct hm_service_gateway {
+    struct hm_name host; /* empty: the service has no gateway */
+    struct hm_addr addr; /* the member address of the host */
+};

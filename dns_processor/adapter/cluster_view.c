@@ -288,6 +288,49 @@ static enum proxy_state state_of_proxy(const struct hm_dns_address *proxy,
     return is_nginx_unavailable(nginx, &proxy->addr, false) ? PROXY_UNAVAILABLE : PROXY_AVAILABLE;
 }
 
+/* Returns true if the nginx member runs on the gateway's machine, and is not suspected. */
+static bool is_working_gateway(const struct hm_dns_address *proxy,
+                               const struct hm_service_gateway *gateway,
+                               const struct hm_dns_targets *nginx)
+{
+    const struct hm_dns_instance *announced;
+    const size_t count = find_instances_at(nginx, &proxy->addr, &announced);
+    const bool is_same_machine =
+        hm_addr_same_ip(&proxy->addr, &gateway->addr) ||
+        HM_FIND(announced, count, one, hm_name_equal_nocase(&one->host, &gateway->host));
+    return is_same_machine && !is_nginx_unavailable(nginx, &proxy->addr, true);
+}
+
+/* The nginx members that a virtual host can resolve to. */
+struct proxy_selection {
+    const struct hm_dns_targets *proxies;
+    const struct hm_dns_targets *nginx;
+    bool is_live_view;
+    bool is_public;
+    bool needs_ipv4;
+    bool needs_ipv6;
+};
+
+/* Adds the members in one state. With `gateway`, adds only the members on that machine. */
+static void add_proxies(const struct proxy_selection *selection, enum proxy_state state,
+                        const struct hm_service_gateway *gateway, struct hm_dns_targets *out)
+{
+    const struct hm_dns_targets *nginx = selection->nginx;
+    HM_EACH(selection->proxies->addresses, selection->proxies->address_count, proxy) {
+        const struct hm_addr *answer = selection->is_public ? &proxy->public_addr : &proxy->addr;
+        const bool is_needed =
+            !hm_addr_is_none(answer) &&
+            (answer->family == 4 ? selection->needs_ipv4 : selection->needs_ipv6);
+        if (!is_needed || (gateway && !is_working_gateway(proxy, gateway, nginx)) ||
+            state_of_proxy(proxy, nginx, selection->is_live_view) != state) {
+            continue;
+        }
+        const bool is_suspect =
+            state == PROXY_UNRESPONSIVE || is_nginx_unavailable(nginx, &proxy->addr, true);
+        hm_dns_targets_add_address(out, answer, is_suspect);
+    }
+}
+
 bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *view,
                           const char *name, struct hm_name *service, struct hm_dns_targets *out)
 {
@@ -316,21 +359,21 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
     bool needs_ipv4 = !HM_FIND(out->addresses, vips, one, !one->suspect && one->addr.family == 4);
     bool needs_ipv6 = !HM_FIND(out->addresses, vips, one, !one->suspect && one->addr.family == 6) &&
                       (needs_ipv4 || HM_FIND(out->addresses, vips, one, one->addr.family == 6));
+    const struct proxy_selection selection = {.proxies = proxies,
+                                              .nginx = &nginx,
+                                              .is_live_view = view->context == ctx,
+                                              .is_public = is_public,
+                                              .needs_ipv4 = needs_ipv4,
+                                              .needs_ipv6 = needs_ipv6};
+    /* Other machines may not reach the instances, and the site needs the gateway in any case. */
+    const struct hm_service_gateway gateway = view->gateway(view->context, &owner);
+    if (gateway.host.size) {
+        add_proxies(&selection, PROXY_AVAILABLE, &gateway, out);
+    }
     for (enum proxy_state state = 0;
          state < PROXY_STATES && (needs_ipv4 || needs_ipv6) && out->address_count == vips;
          state++) {
-        for (size_t i = 0; i < proxies->address_count; i++) {
-            const struct hm_addr *addr = &proxies->addresses[i].addr;
-            const struct hm_addr *answer = is_public ? &proxies->addresses[i].public_addr : addr;
-            bool is_needed =
-                !hm_addr_is_none(answer) && (answer->family == 4 ? needs_ipv4 : needs_ipv6);
-            if (is_needed &&
-                state_of_proxy(&proxies->addresses[i], &nginx, view->context == ctx) == state) {
-                bool is_suspect =
-                    state == PROXY_UNRESPONSIVE || is_nginx_unavailable(&nginx, addr, true);
-                hm_dns_targets_add_address(out, answer, is_suspect);
-            }
-        }
+        add_proxies(&selection, state, nullptr, out);
     }
     if (out->address_count == 0) {
         (void)view->service(view->context, &owner, out);
@@ -357,6 +400,11 @@ bool hm_dns_cluster_is_declared(const struct hm_module_ctx *ctx, const char *nam
 static bool is_declared(void *context, const char *name)
 {
     return hm_dns_cluster_is_declared(context, name);
+}
+
+static struct hm_service_gateway find_gateway(void *context, const struct hm_name *service)
+{
+    return hm_module_find_gateway(context, service);
 }
 
 static bool read_static(const struct hm_module_ctx *ctx, struct hm_bytes key,
@@ -427,8 +475,9 @@ static bool collect_static(void *context, const char *zone, const char *name,
 
 struct hm_dns_view hm_dns_cluster_view(struct hm_module_ctx *ctx)
 {
-    return (struct hm_dns_view){
-        ctx, collect_service, collect_host, collect_vhost, collect_static, shows_host, is_declared};
+    return (struct hm_dns_view){ctx,           collect_service, collect_host,
+                                collect_vhost, collect_static,  shows_host,
+                                is_declared,   find_gateway};
 }
 
 static bool has_service(const struct hm_dns_view *view, const struct hm_dns_tag_filter *tag_filter,

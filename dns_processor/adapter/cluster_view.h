@@ -26,7 +26,8 @@ bool hm_dns_host_matches_filter(const struct hm_module_host *host, struct hm_dns
 bool hm_dns_cluster_is_declared(const struct hm_module_ctx *ctx, const char *name);
 
 /* Implements the `vhost` callback of a view. A virtual host resolves to the nginx members or, if
- * there are none, to the service's instances in `view`. */
+ * there are none, to the service's instances in `view`. If the service has a gateway
+ * (core/service/site_selection.h), an available nginx on that machine replaces the others. */
 bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *view,
                           const char *name, struct hm_name *service, struct hm_dns_targets *out);
 

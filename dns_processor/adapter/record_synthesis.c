@@ -42,6 +42,8 @@ void hm_dns_synthesis_begin(struct hm_dns_synthesis *synthesis, struct hm_dns_zo
         configs[i].max_ttl = synthesis->max_ttl;
     }
     hm_dns_rebuild_queue_clear(&synthesis->queue);
+    hm_dns_pairs_fini(&synthesis->gateways);
+    synthesis->gateways = (struct hm_dns_pairs){};
     hm_dns_build_free(synthesis->build);
     synthesis->build =
         hm_dns_build_new(hm_dns_map_new(), synthesis->writer, &synthesis->view, configs, count);
@@ -64,9 +66,25 @@ static void queue_item(struct hm_dns_synthesis *synthesis, enum hm_dns_subject s
                              &(struct hm_dns_rebuild_item){subject, false, text});
 }
 
+/* Records the gateway of a service. Returns true if the service has or had a gateway. */
+static bool update_gateway(struct hm_dns_synthesis *synthesis, const struct hm_name *service)
+{
+    const struct hm_service_gateway gateway =
+        synthesis->view.gateway(synthesis->view.context, service);
+    const bool had_gateway =
+        hm_dns_pairs_take(&synthesis->gateways, hm_name_bytes(service), &(struct hm_name){});
+    if (gateway.host.size) {
+        (void)hm_dns_pairs_add(&synthesis->gateways, hm_name_bytes(service), &gateway.host);
+    }
+    return had_gateway || gateway.host.size;
+}
+
 void hm_dns_synthesis_add(struct hm_dns_synthesis *synthesis, enum hm_dns_subject subject,
                           const struct hm_name *name)
 {
+    if (subject == HM_DNS_SUBJECT_SERVICE) {
+        (void)update_gateway(synthesis, name);
+    }
     queue_item(synthesis, subject, hm_name_bytes(name));
 }
 
@@ -220,7 +238,7 @@ void hm_dns_synthesis_add_others(struct hm_dns_synthesis *synthesis)
 
 /* Queues a service, and its virtual hosts if they depend on its instances. Without nginx,
  * virtual hosts resolve to the instances. A zone with the `show` setting contains a virtual host
- * only while it publishes the service. */
+ * only while it publishes the service. A gateway selects the nginx members. */
 static void follow_service(struct hm_dns_synthesis *synthesis, const struct hm_dns_zones *zones,
                            const struct hm_name *name)
 {
@@ -229,7 +247,9 @@ static void follow_service(struct hm_dns_synthesis *synthesis, const struct hm_d
     hm_dns_rebuild_queue_add(
         &synthesis->queue, &(struct hm_dns_rebuild_item){
                                HM_DNS_SUBJECT_SERVICE, !synthesis->only_zone, hm_name_bytes(name)});
-    bool leads = dns->proxies.address_count == 0 || hm_dns_zones_have_tag_filter(zones);
+    const bool depends_on_gateway = update_gateway(synthesis, name);
+    bool leads = depends_on_gateway || dns->proxies.address_count == 0 ||
+                 hm_dns_zones_have_tag_filter(zones);
     if (leads && hm_dns_pairs_next(&dns->vhosts, name, &(uint32_t){0}, &key)) {
         add_vhosts_of(synthesis, hm_name_bytes(name));
     }
@@ -414,4 +434,5 @@ void hm_dns_synthesis_fini(struct hm_dns_synthesis *synthesis)
     hm_dns_build_free(synthesis->build);
     hm_dns_rebuild_queue_fini(&synthesis->queue);
     hm_dns_delegations_fini(&synthesis->delegations);
+    hm_dns_pairs_fini(&synthesis->gateways);
 }

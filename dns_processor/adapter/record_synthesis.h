@@ -4,6 +4,7 @@
  * committed data (zone_image_builder.c). */
 #pragma once
 
+#include "dns_processor/answers/name_pairs.h"
 #include "dns_processor/answers/rebuild_queue.h"
 #include "dns_processor/answers/rrset_builder.h"
 #include "dns_processor/role/zones/delegations.h"
@@ -19,6 +20,7 @@ struct hm_dns_synthesis {
     struct hm_dns_rebuild_queue queue;     /* names that still have to be built */
     bool has_room;                         /* false while the writer's queue is full */
     uint64_t proxies;                      /* hash of the addresses of all nginx members */
+    struct hm_dns_pairs gateways;          /* the services that have a gateway, with that host */
 };
 
 /* Rereads the delegations. Returns true if they changed, which makes `build` outdated. */

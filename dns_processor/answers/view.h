@@ -61,6 +61,8 @@ void hm_dns_targets_add_tag(struct hm_dns_targets *targets, struct hm_bytes tag)
 void hm_dns_targets_clear(struct hm_dns_targets *targets);
 void hm_dns_targets_fini(struct hm_dns_targets *targets);
 
+struct hm_service_gateway; /* core/service/site_selection.h */
+
 /* Each function collects the data for a name, and returns whether the name exists. Names are in
  * lower case, and compared without regard to case. */
 struct hm_dns_view {
@@ -82,6 +84,8 @@ struct hm_dns_view {
                        const struct hm_dns_tag_filter *tag_filter);
     /* Returns true if the virtual host with this full name is declared. NULL: no name is. */
     bool (*is_declared)(void *context, const char *name);
+    /* Returns the gateway of a service. Only the adapter calls this function. */
+    struct hm_service_gateway (*gateway)(void *context, const struct hm_name *service);
 };
 
 /* Removes the instances that the tag filter rejects. Returns false if none remain. */

@@ -251,6 +251,29 @@ void hm_committed_instances(const struct hm_committed_hosts *hosts, const struct
     hm_host_table_instances(&hosts->entries, service, NULL, hm_module_hosts_notify, &listener);
 }
 
+struct hm_service_gateway hm_module_hosts_gateway(const struct hm_service_index *index,
+                                                  const struct hm_name *service)
+{
+    const struct hm_indexed_service *offer = hm_service_index_find(index, service);
+    if (!offer || offer->items[0].host != offer->items[offer->count - 1].host) {
+        return (struct hm_service_gateway){};
+    }
+    const struct hm_catalog_host *host = offer->items[0].host;
+    HM_EACH(offer->items, offer->count, item) {
+        const struct hm_service *instance = &host->config->services[item->position];
+        const struct hm_addr own = hm_tags_address(instance->tags, instance->tags_count);
+        if (hm_addr_is_none(&own)) {
+            return (struct hm_service_gateway){};
+        }
+    }
+    return (struct hm_service_gateway){host->name, host->addr};
+}
+
+const struct hm_service_index *hm_module_hosts_index(const struct hm_committed_hosts *hosts)
+{
+    return &hosts->entries.service_index;
+}
+
 void hm_committed_host_instances(const struct hm_committed_hosts *hosts, const struct hm_name *host,
                                  hm_module_instance_visitor *each, void *context)
 {

@@ -25,3 +25,13 @@ bool hm_module_hosts_visit_committed(const struct hm_view *view, struct hm_bytes
                                      hm_module_host_visitor *see, void *context);
 void hm_module_hosts_visit_all_committed(const struct hm_view *view, hm_module_host_visitor *see,
                                          void *context);
+
+struct hm_service_gateway;
+struct hm_service_index;
+
+/* Returns the services of the committed hosts. `hosts` owns the result. */
+[[nodiscard]] const struct hm_service_index *
+hm_module_hosts_index(const struct hm_committed_hosts *hosts);
+/* Returns the gateway of a service (core/service/site_selection.h). */
+[[nodiscard]] struct hm_service_gateway
+hm_module_hosts_gateway(const struct hm_service_index *index, const struct hm_name *service);

@@ -1,5 +1,6 @@
 #include "dns_processor/role/zone_images/committed_hosts.h"
 
+#include "core/private_api/site_calls.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/role/zone_records.h"
 
@@ -69,6 +70,12 @@ static bool is_declared(void *context, const char *name)
     return hm_dns_cluster_is_declared(hosts->ctx, name);
 }
 
+static struct hm_service_gateway find_gateway(void *context, const struct hm_name *service)
+{
+    const struct hm_dns_committed_hosts *hosts = context;
+    return hm_committed_find_gateway(hosts->table, service);
+}
+
 static bool collect_static(void *context, const char *zone, const char *name,
                            struct hm_arena *arena, struct hm_dns_static_records *out)
 {
@@ -80,5 +87,5 @@ static bool collect_static(void *context, const char *zone, const char *name,
 struct hm_dns_view hm_dns_committed_view(struct hm_dns_committed_hosts *hosts)
 {
     return (struct hm_dns_view){hosts,          collect_service, collect_host, collect_vhost,
-                                collect_static, shows_host,      is_declared};
+                                collect_static, shows_host,      is_declared,  find_gateway};
 }

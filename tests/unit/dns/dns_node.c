@@ -5,6 +5,7 @@
 #include "core/node/catalog/module_hosts.h"
 #include "core/private_api/availability_calls.h"
 #include "core/private_api/notice_calls.h"
+#include "core/private_api/site_calls.h"
 #include "core/wire/message.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/protocol/messages.h"
@@ -369,6 +370,12 @@ bool hm_module_is_unresponsive(const struct hm_module_ctx *, struct hm_bytes mem
 {
     return catalog.marked &&
            memmem(catalog.marked, strlen(catalog.marked), member.data, member.size);
+}
+
+struct hm_service_gateway hm_module_find_gateway(const struct hm_module_ctx *,
+                                                 const struct hm_name *)
+{
+    return (struct hm_service_gateway){};
 }
 
 bool hm_module_is_site_unhealthy(const struct hm_module_ctx *, const struct hm_name *,
