@@ -9,6 +9,8 @@ void hm_doctor_probe_neighbors(struct hm_doctor *doctor);
 void hm_doctor_probe_keys(struct hm_doctor *doctor);
 /* Reports the results of hm_doctor_probe_keys. */
 void hm_doctor_report_rotation(struct hm_doctor *doctor);
+/* Notes the instances on other machines that only this host announces. */
+void hm_doctor_note_appliances(struct hm_doctor *doctor);
 /* Returns the name of a peer's machine or, if the name is unknown, its address. */
 struct hm_name hm_neighbor_name(const struct hm_neighbor *neighbor);
 /* Appends a peer's name and address to a comma-separated list. */

@@ -1,5 +1,6 @@
 module = {
   'sources': files(
+    'appliances.c',
     'backups.c',
     'clock.c',
     'cluster.c',

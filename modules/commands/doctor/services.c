@@ -452,6 +452,7 @@ void hm_check_services(struct hm_doctor *doctor)
     try_instances(doctor);
     await_first_checks(doctor, host ? host : "");
     check_local_instances(doctor, host, faulty);
+    hm_doctor_note_appliances(doctor);
     if (host && doctor->answers) {
         report_cluster_problems(doctor, host, faulty);
     }
