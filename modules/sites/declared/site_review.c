@@ -7,8 +7,10 @@
 #include "core/plugin_host/output/json.h"
 #include "core/state/sites/declared_sites.h"
 #include "modules/sites/declared/decision_preview.h"
+#include "modules/sites/declared/direct_port_review.h"
 #include "modules/sites/declared/effect_text.h"
 #include "modules/sites/declared/guard_review.h"
+#include "modules/sites/declared/index_script_review.h"
 #include "modules/sites/declared/login_support.h"
 #include "modules/sites/declared/open_route_review.h"
 #include "modules/sites/declared/password_review.h"
@@ -115,7 +117,7 @@ static bool find_in_records(const void *records, struct hm_bytes name, struct hm
 
 static bool has_redirect(const struct hm_declared_name *name)
 {
-    return name->target.size ||
+    return name->target.size || hm_site_only_redirects(&name->site) ||
            HM_FIND(name->site.routes, name->site.routes_count, route, route->redirect.size);
 }
 
@@ -188,17 +190,20 @@ static void warn_of_added_instances(const struct hm_site_effects *effects, json_
     }
 }
 
-static void warn_of_open_routes(const struct hm_records *records, const struct hm_site_batch *batch,
-                                json_t *warnings)
+static void review_routes(const struct hm_records *records, const struct hm_site_batch *batch,
+                          json_t *effects, json_t *warnings)
 {
+    json_auto_t *bypasses = json_array(); /* has its own limit */
     HM_EACH(batch->names, batch->name_count, planned) {
         if (planned->action == HM_SITE_DECLARE && planned->after.site.routes_count) {
             HM_LOCAL(hm_arena, arena);
             struct hm_declared_name before = {};
             (void)hm_declared_name_find(records, planned->name, &arena, &before);
             hm_open_route_review_warn(&before.site, &planned->after.site, warnings);
+            hm_index_script_review(&before.site, &planned->after.site, bypasses);
         }
     }
+    json_array_extend(effects, bypasses);
 }
 
 static json_t *describe_refusal(enum hm_status status, struct hm_bytes reason, json_int_t change)
@@ -237,7 +242,8 @@ static void compare_records(const struct hm_module_ctx *ctx, const struct hm_rec
     warn_of_added_instances(&effects, warnings);
     hm_login_support_review(ctx, &preview->batch, list, warnings);
     hm_password_review_warn(hm_module_records(ctx), &preview->batch, warnings);
-    warn_of_open_routes(before, &preview->batch, warnings);
+    review_routes(before, &preview->batch, list, warnings);
+    hm_direct_port_review_warn(ctx, before, preview, warnings);
     hm_guard_review(before, preview, list);
     hm_upstream_review(&view, preview, list);
     add_new_items(json_object_get(review, "effects"), list);

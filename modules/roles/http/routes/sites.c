@@ -174,7 +174,8 @@ const struct hm_http_route hm_http_get_sites = {
             "nginx admits after it has combined all allowlists. For a name without rules, `allow` "
             "has the clients that the guards of its service admit to /, and `guards` has the "
             "`prefix` and `clients` of each other guard. `private_name` is true if the name also "
-            "refuses public peers. `guard_warning` is always empty",
+            "refuses public peers. `guard_warning` is always empty. A site that only "
+            "redirects has the key `redirect`, and an empty `service`",
     .handle = get_sites,
     .example = "$URL/sites",
     .answer = "[{" EXAMPLE_RULES(
@@ -207,7 +208,8 @@ const struct hm_http_route hm_http_post_sites = {
             "or release (of a reservation). `opens` lists the paths that admit more clients. "
             "`effects` compares the requests before and after. The `kind` changed has the "
             "`severity` info; opened, bypassed and no_instance have warning; outage, side_effect, "
-            "deleted_allowlist and incomplete have requires_force. Without `force`, such an effect "
+            "deleted_allowlist, ineffective and incomplete have requires_force. Without `force`, "
+            "such an effect "
             "causes status 409, with the same object and the key `error`. `difference`, `message` "
             "and `warnings` are human-readable. The status is 202 if the change is committed, but "
             "the nginx nodes in `missing` have not applied it",
