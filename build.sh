@@ -39,11 +39,11 @@ is_installed() { [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" 
 
 # Debian and Ubuntu packages, grouped by purpose.
 compiler='binutils libc6-dev meson ninja-build pkg-config'
-libraries='libuv1-dev libsodium-dev liburcu-dev libyaml-dev libjansson-dev libldns-dev libmicrohttpd-dev libnghttp2-dev libsqlite3-dev libssl-dev'
+libraries='libuv1-dev libsodium-dev liburcu-dev libyaml-dev libjansson-dev libldns-dev libmicrohttpd-dev libnghttp2-dev libsqlite3-dev libssl-dev zlib1g-dev'
 running='curl iproute2 procps python3'
 if ! has_foreign_nginx; then running+=' nginx libnginx-mod-stream'; fi
-# The headers of nginx-dev need these. They are listed early, so that a user without root gets one install command.
-if can_use_nginx_dev; then running+=' libpcre2-dev zlib1g-dev'; fi
+# The headers of nginx-dev need this package. It is listed early, so that a user without root gets one install command.
+if can_use_nginx_dev; then running+=' libpcre2-dev'; fi
 nginx_building='dpkg-dev libpcre2-dev make zlib1g-dev' # for the nginx with sanitizers
 nginx_testing='make openssl pebble uacme'
 checking="python3 clang-format-$clang_version_min git"

@@ -150,8 +150,8 @@ int hm_cli_call_role(struct hm_cli *cli, const char *role, uint32_t number, stru
     return EXIT_OK;
 }
 
-int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t size,
-                   uint32_t wait_ms, struct hm_cli_reply *reply)
+int hm_cli_try_request(struct hm_cli *cli, uint32_t number, const void *body, size_t size,
+                       uint32_t wait_ms, struct hm_cli_reply *reply)
 {
     struct hm_answer answer = {0};
     *reply = (struct hm_cli_reply){.status = HM_UNREACHABLE, .reason = ""};
@@ -166,13 +166,23 @@ int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t
                                    .index = answer.index,
                                    .body = answer.data.data,
                                    .size = answer.data.size};
+    return EXIT_OK;
+}
+
+int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t size,
+                   uint32_t wait_ms, struct hm_cli_reply *reply)
+{
+    int code = hm_cli_try_request(cli, number, body, size, wait_ms, reply);
+    if (code != EXIT_OK) {
+        return code;
+    }
     /* Reported only if the command fails, because some commands work without the response. */
     cli->is_unknown = reply->status == HM_BAD_BYTES;
     if (cli->is_unknown) {
         return EXIT_FAILED;
     }
     if (reply->status != HM_OK) {
-        return hm_print_status_error(answer.status, hm_bytes_of_text(reply->reason));
+        return hm_print_status_error((uint16_t)reply->status, hm_bytes_of_text(reply->reason));
     }
     return EXIT_OK;
 }

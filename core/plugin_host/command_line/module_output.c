@@ -2,6 +2,7 @@
 #include "core/plugin_host/command_line/module_commands.h"
 
 #include "core/base/utf8.h"
+#include "core/base/words.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -17,6 +18,11 @@ void hm_cli_print(struct hm_cli *cli, const char *format, ...)
         hm_utf8_make_plain(text, strlen(text));
         puts(text);
     }
+}
+
+void hm_cli_append_word(struct hm_buf *command, const char *word)
+{
+    hm_text_put_word(command, word);
 }
 
 void hm_cli_table(struct hm_cli *cli, const char *const *headings)

@@ -1,4 +1,5 @@
 /* The hooks of role store for `hivemind doctor` and `hivemind leave`. */
+#include "modules/roles/store/backup/backup_directory.h"
 #include "modules/roles/store/messages.h"
 
 #include <hivemind/admin.h>
@@ -12,7 +13,6 @@
 #define CONFLICT_PAUSE_MS 100
 #define CONFLICTS_MAX     50u
 
-#define BACKUP_DIRECTORY "/var/backups/hivemind" /* directory of `hivemind backup` */
 #define GZIP_EMPTY_BYTES 20
 
 /* Reports an empty replica whose backup has rows, which indicates a lost disk. */
@@ -22,12 +22,12 @@ static void compare_with_backup(struct hm_admin_call *call, const char *dataset)
     for (size_t i = 0; i < HM_COUNT(folders); i++) {
         HM_LOCAL(hm_buf, path);
         struct stat about;
-        hm_buf_printf(&path, BACKUP_DIRECTORY "/%s/%s.gz", folders[i], dataset);
+        hm_buf_printf(&path, HM_BACKUP_DIRECTORY "/%s/%s.gz", folders[i], dataset);
         if (stat(hm_buf_text(&path), &about) == 0 && about.st_size > GZIP_EMPTY_BYTES) {
             hm_admin_problem(call, "dataset %s is empty, but its backup contains data", dataset);
             hm_admin_fix(call,
                          "findmnt  # check that the disk with the node's `data_dir` is mounted");
-            hm_admin_fix(call, "# if the disk is lost: gzip -dc %s | hivemind store import %s",
+            hm_admin_fix(call, "# if the disk is lost: hivemind store restore %s %s",
                          hm_buf_text(&path), dataset);
             return;
         }

@@ -1,7 +1,11 @@
 /* The `hivemind store` commands. They run in the CLI process and send requests to a node. */
+#include "modules/roles/store/backup/dump_backup.h"
+#include "modules/roles/store/backup/dump_restore.h"
+#include "modules/roles/store/cli/cli_requests.h"
+#include "modules/roles/store/cli/row_import.h"
+#include "modules/roles/store/cli/row_listing.h"
 #include "modules/roles/store/json_format.h"
 #include "modules/roles/store/query_process.h"
-#include "modules/roles/store/row_merge.h"
 #include "modules/roles/store/store.h"
 
 #include <hivemind/base.h>
@@ -16,71 +20,8 @@
 #include <string.h>
 #include <time.h>
 
-#define WAIT_MS           6000u
-#define FOLLOW_MS         20000u /* long-poll timeout */
-#define IMPORT_BATCH_ROWS 200u
-#define COLUMNS_MAX       32 /* maximum number of columns shown for a query */
-#define GONE_MAX          9u /* maximum number of deleted cursor rows to skip while paginating */
-
-/* ---- requests ---- */
-
-/* Sends a request to the store role. Returns an exit code, 0 on success. After an error, which is
- * printed, `reply->status` is its cause. */
-static int send_request(struct hm_cli *cli, uint32_t number, const struct hm_store_message *message,
-                        uint32_t wait_ms, struct hm_cli_reply *reply)
-{
-    HM_LOCAL(hm_buf, body);
-    HM_LOCAL(hm_arena, arena);
-    *reply = (struct hm_cli_reply){.status = HM_TOO_LARGE};
-    if (message) {
-        hm_store_encode(&body, message);
-        if (hm_store_decode(hm_buf_view(&body), message->kind, &arena,
-                            &(struct hm_store_message){0}) != HM_OK) {
-            return hm_cli_error(cli, HM_TOO_LARGE,
-                                "invalid request: a key is limited to %u bytes and must not "
-                                "contain a NUL byte; other text is limited to %u bytes",
-                                HM_ROW_KEY_BYTES_MAX, HM_WIRE_TEXT_BYTES_MAX);
-        }
-    }
-    if (body.size > HM_MODULE_REQUEST_BYTES_MAX) { /* the node may close the connection */
-        return hm_cli_error(cli, HM_TOO_LARGE,
-                            "the request has %zu bytes, but a row is limited to %u bytes",
-                            body.size, HM_ROW_BYTES_MAX);
-    }
-    return hm_cli_request(cli, number, body.data, body.size, wait_ms, reply);
-}
-
-/* Sends a request to the store role and parses the JSON response into `*json`. If `prints_result`
- * is set, the response also becomes the command's JSON output. Returns an exit code, 0 on
- * success. */
-static int request_store(struct hm_cli *cli, uint32_t number,
-                         const struct hm_store_message *message, uint32_t wait_ms,
-                         bool prints_result, json_t **json)
-{
-    struct hm_cli_reply answer;
-    int code = send_request(cli, number, message, wait_ms, &answer);
-    if (code == 0 && (!(*json = json_loadb((const char *)answer.body, answer.size, 0, NULL)) ||
-                      (prints_result && !hm_cli_json_value(cli, NULL, answer.body, answer.size)))) {
-        code = hm_cli_error(cli, HM_BAD_BYTES, "the node's response is not valid JSON");
-    }
-    return code;
-}
-
-static void print_json(struct hm_cli *cli, const json_t *json)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_bytes text = hm_store_json_text(json, &arena);
-    hm_cli_json_value(cli, NULL, text.data, text.size);
-}
-
-/* Returns the dataset name from the first argument. The node rejects invalid names. */
-static struct hm_name dataset_name(const struct hm_cli *cli)
-{
-    struct hm_name name = {0};
-    const char *word = hm_cli_arg(cli, 0);
-    (void)!hm_name_set(&name, word, strlen(word));
-    return name;
-}
+#define FOLLOW_MS   20000u /* long-poll timeout */
+#define COLUMNS_MAX 32     /* maximum number of columns shown for a query */
 
 static struct hm_bytes argument_bytes(const struct hm_cli *cli, size_t argument_index)
 {
@@ -93,7 +34,7 @@ static struct hm_bytes argument_bytes(const struct hm_cli *cli, size_t argument_
 static int manage_dataset(struct hm_cli *cli, enum hm_store_manage_kind what, uint32_t copies)
 {
     struct hm_store_message message =
-        HM_STORE_MSG(store_manage, .what = (uint8_t)what, .dataset = dataset_name(cli),
+        HM_STORE_MSG(store_manage, .what = (uint8_t)what, .dataset = hm_store_dataset_argument(cli),
                      .copies = (uint8_t)copies);
     HM_LOCAL(hm_buf, names);
     json_auto_t *json = NULL;
@@ -103,7 +44,8 @@ static int manage_dataset(struct hm_cli *cli, enum hm_store_manage_kind what, ui
     if (node && !hm_name_set(&message.store_manage.node, node, strlen(node))) {
         return hm_cli_usage_error(cli, "invalid node name: the limit is %d bytes", HM_NAME_MAX);
     }
-    int code = request_store(cli, HM_STORE_REQUEST_MANAGE, &message, WAIT_MS, true, &json);
+    int code = hm_store_request_json(cli, HM_STORE_REQUEST_MANAGE, &message, HM_STORE_WAIT_MS, true,
+                                     &json);
     if (code != 0) {
         return code;
     }
@@ -178,9 +120,10 @@ static int run_status(struct hm_cli *cli)
     size_t i;
     size_t j;
     const char *requested = hm_cli_arg(cli, 0);
-    struct hm_store_message one =
-        HM_STORE_MSG(store_manage, .dataset = requested ? dataset_name(cli) : (struct hm_name){0});
-    int code = request_store(cli, HM_STORE_REQUEST_STATUS, requested ? &one : NULL, 0, false, &all);
+    struct hm_store_message one = HM_STORE_MSG(
+        store_manage, .dataset = requested ? hm_store_dataset_argument(cli) : (struct hm_name){0});
+    int code = hm_store_request_json(cli, HM_STORE_REQUEST_STATUS, requested ? &one : NULL, 0,
+                                     false, &all);
     if (code != 0) {
         return code;
     }
@@ -191,7 +134,7 @@ static int run_status(struct hm_cli *cli)
         if (requested && strcmp(name, requested) != 0) {
             continue;
         }
-        print_json(cli, dataset);
+        hm_store_print_json(cli, dataset);
         json_array_foreach(json_object_get(dataset, "replicas"), j, replica) {
             hm_cli_cell(cli, "%.*s", HM_NAME_MAX, name);
             for (size_t k = 0; k < HM_COUNT(columns); k++) {
@@ -221,10 +164,12 @@ static int write_change(struct hm_cli *cli, struct hm_store_change *change)
     struct timespec began;
     struct timespec ended;
     json_auto_t *json = NULL;
-    struct hm_store_message message = HM_STORE_MSG(store_write, .dataset = dataset_name(cli),
-                                                   .changes = change, .changes_count = 1);
+    struct hm_store_message message =
+        HM_STORE_MSG(store_write, .dataset = hm_store_dataset_argument(cli), .changes = change,
+                     .changes_count = 1);
     clock_gettime(CLOCK_MONOTONIC, &began);
-    int code = request_store(cli, HM_STORE_REQUEST_WRITE, &message, WAIT_MS, true, &json);
+    int code =
+        hm_store_request_json(cli, HM_STORE_REQUEST_WRITE, &message, HM_STORE_WAIT_MS, true, &json);
     clock_gettime(CLOCK_MONOTONIC, &ended);
     if (code == 0) {
         hm_cli_print(cli, "saved on %d of %d replicas, %.1f ms",
@@ -349,11 +294,13 @@ static void print_field(const json_t *value)
 
 static int run_get(struct hm_cli *cli)
 {
-    struct hm_store_message message = HM_STORE_MSG(store_read, .dataset = dataset_name(cli),
-                                                   .single = true, .key = argument_bytes(cli, 1));
+    struct hm_store_message message =
+        HM_STORE_MSG(store_read, .dataset = hm_store_dataset_argument(cli), .single = true,
+                     .key = argument_bytes(cli, 1));
     const char *field = hm_cli_arg(cli, 2);
     json_auto_t *json = NULL;
-    int code = request_store(cli, HM_STORE_REQUEST_READ, &message, WAIT_MS, !field, &json);
+    int code = hm_store_request_json(cli, HM_STORE_REQUEST_READ, &message, HM_STORE_WAIT_MS, !field,
+                                     &json);
     if (code != 0) {
         return code;
     }
@@ -373,114 +320,11 @@ static int run_get(struct hm_cli *cli)
     return code;
 }
 
-/* Prints rows as lines for `import`, or as a table. */
-static void print_rows(struct hm_cli *cli, const json_t *rows, bool as_lines)
-{
-    const json_t *item;
-    size_t i;
-    json_array_foreach(rows, i, item) {
-        HM_LOCAL(hm_arena, arena);
-        json_t *key = json_object_get(item, "key");
-        json_t *row = json_object_get(item, "row");
-        json_auto_t *line = json_is_null(row) ? json_pack("{s:O}", "delete", key)
-                                              : json_pack("{s:O, s:O}", "put", key, "row", row);
-        if (as_lines) {
-            print_line(line);
-        } else {
-            hm_cli_cell(cli, "%s", json_string_value(key));
-            hm_cli_cell(cli, "%s", hm_store_json_text(row, &arena).data);
-            print_json(cli, item);
-        }
-    }
-}
-
-/* Prints the remaining parts of the last row of the response `list`, as lines for `import`. */
-static int export_parts(struct hm_cli *cli, const json_t *list)
-{
-    const json_t *rows = json_object_get(list, "rows");
-    const char *key = hm_json_text_at(json_array_get(rows, json_array_size(rows) - 1), "key");
-    HM_LOCAL(hm_buf, after);
-    hm_buf_append_text(&after, hm_json_text_at(list, "after_field"));
-    while (after.size && !ferror(stdout)) {
-        json_auto_t *part = nullptr;
-        struct hm_store_message message =
-            HM_STORE_MSG(store_read, .dataset = dataset_name(cli), .single = true,
-                         .key = hm_bytes_of_text(key), .after = hm_buf_view(&after));
-        int code = request_store(cli, HM_STORE_REQUEST_READ, &message, WAIT_MS, false, &part);
-        if (code == hm_status_exit_code(HM_NOT_FOUND)) { /* the row was deleted meanwhile */
-            json_auto_t *line = json_pack("{s:s}", "delete", key);
-            print_line(line);
-            return 0;
-        }
-        if (code != 0) {
-            return code;
-        }
-        json_auto_t *line =
-            json_pack("{s:s, s:O?}", HM_STORE_MERGE, key, "row", json_object_get(part, "row"));
-        print_line(line);
-        hm_buf_set(&after, hm_bytes_of_text(hm_json_text_at(part, "after_field")));
-    }
-    return 0;
-}
-
-/* Fetches rows page by page and prints them as lines or as a table. With --last, the pages
- * arrive in reverse order and are printed at the end. `version` receives the version of the
- * first page. */
-static int read_rows(struct hm_cli *cli, struct hm_store_read *read, bool as_lines,
-                     struct hm_buf *version)
-{
-    struct hm_store_message message = {.kind = HM_KIND_store_read};
-    json_auto_t *last = json_array();
-    json_auto_t *page = NULL; /* rows of the previous response */
-    size_t gone = 0;          /* cursor rows of `page` that were deleted */
-    json_t *rows;
-    size_t i;
-    bool more = true;
-    int code = 0;
-    for (bool is_first = true; more; is_first = false) {
-        json_auto_t *json = NULL;
-        size_t count = json_array_size(page);
-        const json_t *edge = json_array_get(page, read->last ? gone : count - 1 - gone);
-        *(read->last ? &read->before : &read->after) =
-            hm_bytes_of_text(hm_json_text_at(edge, "key"));
-        message.store_read = *read;
-        code = request_store(cli, HM_STORE_REQUEST_READ, &message, read->wait_ms + WAIT_MS, false,
-                             &json);
-        if (code == hm_status_exit_code(HM_NOT_FOUND) && ++gone < hm_min(count, GONE_MAX)) {
-            continue; /* the cursor row was deleted; try its neighbor */
-        }
-        if (code != 0) {
-            break;
-        }
-        rows = json_object_get(json, "rows");
-        count = json_array_size(rows);
-        if (read->last) {
-            json_array_insert(last, 0, rows);
-            read->max_count -= (uint32_t)count;
-        } else {
-            print_rows(cli, rows, as_lines);
-            code = export_parts(cli, json);
-        }
-        if (is_first) {
-            hm_buf_set(version, hm_bytes_of_text(hm_json_text_at(json, "version")));
-        }
-        json_decref(page);
-        page = json_incref(rows);
-        gone = 0;
-        more = code == 0 && json_is_true(json_object_get(json, "more")) && !ferror(stdout);
-    }
-    json_array_foreach(last, i, rows) {
-        print_rows(cli, rows, as_lines);
-    }
-    fflush(stdout);
-    return code;
-}
-
 static int run_list(struct hm_cli *cli)
 {
     static const char *const headings[] = {"KEY", "ROW", NULL};
     const char *by = hm_cli_option(cli, 'b');
-    struct hm_store_read read = {.dataset = dataset_name(cli),
+    struct hm_store_read read = {.dataset = hm_store_dataset_argument(cli),
                                  .key = argument_bytes(cli, 1),
                                  .by = hm_bytes_of_text(by ? by : "")};
     HM_LOCAL(hm_buf, version);
@@ -489,25 +333,38 @@ static int run_list(struct hm_cli *cli)
     if (code == 0) {
         hm_cli_table(cli, headings);
         hm_cli_json_array(cli, NULL);
-        code = read_rows(cli, &read, false, &version);
+        code = hm_store_list_rows(cli, &read, nullptr, &version);
         hm_cli_json_close(cli);
     }
     return code;
 }
 
+static bool print_lines(void *, struct hm_bytes lines, size_t)
+{
+    if (lines.size) {
+        fwrite(lines.data, 1, lines.size, stdout);
+    }
+    return fflush(stdout) == 0 && !ferror(stdout);
+}
+
+static const struct hm_line_sink standard_output = {.write = print_lines};
+
 static int run_export(struct hm_cli *cli)
 {
-    struct hm_store_read read = {.dataset = dataset_name(cli), .max_count = HM_STORE_READ_IN_PARTS};
+    struct hm_store_read read = {.dataset = hm_store_dataset_argument(cli),
+                                 .max_count = HM_STORE_READ_IN_PARTS};
     HM_LOCAL(hm_buf, version);
-    return read_rows(cli, &read, true, &version);
+    return hm_store_list_rows(cli, &read, &standard_output, &version);
 }
 
 static int run_follow(struct hm_cli *cli)
 {
-    struct hm_store_read read = {.dataset = dataset_name(cli), .key = argument_bytes(cli, 1)};
+    struct hm_store_read read = {.dataset = hm_store_dataset_argument(cli),
+                                 .key = argument_bytes(cli, 1)};
     HM_LOCAL(hm_buf, version);
     int code;
-    while ((code = read_rows(cli, &read, true, &version)) == 0 && !ferror(stdout)) {
+    while ((code = hm_store_list_rows(cli, &read, &standard_output, &version)) == 0 &&
+           !ferror(stdout)) {
         read.wait_ms = FOLLOW_MS;
         read.since = hm_buf_view(&version);
     }
@@ -516,15 +373,16 @@ static int run_follow(struct hm_cli *cli)
 
 static int run_query(struct hm_cli *cli)
 {
-    struct hm_store_message message =
-        HM_STORE_MSG(store_read, .dataset = dataset_name(cli), .sql = argument_bytes(cli, 1));
+    struct hm_store_message message = HM_STORE_MSG(
+        store_read, .dataset = hm_store_dataset_argument(cli), .sql = argument_bytes(cli, 1));
     static json_t *json; /* owns the headings until the table is printed */
     const char *headings[COLUMNS_MAX + 1] = {NULL};
     json_t *item;
     json_t *value;
     size_t i;
     size_t j;
-    int code = request_store(cli, HM_STORE_REQUEST_READ, &message, WAIT_MS, true, &json);
+    int code =
+        hm_store_request_json(cli, HM_STORE_REQUEST_READ, &message, HM_STORE_WAIT_MS, true, &json);
     if (code != 0) {
         return code;
     }
@@ -548,161 +406,14 @@ static int run_query(struct hm_cli *cli)
     return 0;
 }
 
-/* ---- importing ---- */
-
-struct import {
-    struct hm_cli *cli;
-    /* The current batch, whose keys and rows are in `arena`. */
-    struct hm_store_change changes[IMPORT_BATCH_ROWS];
-    unsigned long lines[IMPORT_BATCH_ROWS];
-    uint32_t count;
-    size_t bytes;
-    struct hm_arena arena;
-    unsigned long row_count; /* a row in several parts counts once */
-    unsigned long refused_count;
-};
-
-/* Writes `count` changes of the batch, beginning at `first`. If the store refuses them, sends each
- * change alone, so that one row cannot keep the other rows out. Returns an exit code for any other
- * error, such as a full disk. */
-static int import_changes(struct import *import, uint32_t first, uint32_t count)
-{
-    struct hm_cli *cli = import->cli;
-    struct hm_cli_reply reply;
-    struct hm_store_message message =
-        HM_STORE_MSG(store_write, .dataset = dataset_name(cli), .changes = &import->changes[first],
-                     .changes_count = count);
-    int code = send_request(cli, HM_STORE_REQUEST_WRITE, &message, WAIT_MS, &reply);
-    if (code == 0) {
-        return 0;
-    }
-    if (reply.status != HM_TOO_LARGE && reply.status != HM_BAD_ARGUMENT) {
-        (void)hm_cli_error(cli, HM_OK, "the lines before line %lu were imported%s",
-                           import->lines[first],
-                           import->refused_count ? ", except the refused lines" : "");
-        return code;
-    }
-    if (count == 1) {
-        (void)hm_cli_error(cli, HM_OK, "line %lu was refused", import->lines[first]);
-        import->refused_count++;
-        return 0;
-    }
-    code = 0;
-    for (uint32_t i = 0; i < count && code == 0; i++) {
-        code = import_changes(import, first + i, 1);
-    }
-    return code;
-}
-
-static int flush_batch(struct import *import)
-{
-    int code = import->count ? import_changes(import, 0, import->count) : 0;
-    if (code == 0 && import->count && hm_cli_option(import->cli, 'p')) {
-        hm_cli_print(import->cli, "%lu", import->lines[import->count - 1]);
-        fflush(stdout);
-    }
-    hm_arena_clear(&import->arena);
-    import->count = 0;
-    import->bytes = 0;
-    return code;
-}
-
-/* Parses a line: a change as in an HTTP request, or a further part of an exported row. */
-static bool parse_line(const json_t *json, struct hm_arena *arena, struct hm_store_change *out)
-{
-    const char *key = json_string_value(json_object_get(json, HM_STORE_MERGE));
-    const json_t *row = json_object_get(json, "row");
-    if (!key || !row || json_object_size(json) != 2) {
-        return hm_store_json_change(json, arena, out);
-    }
-    *out = (struct hm_store_change){.what = HM_STORE_PATCH,
-                                    .key = hm_arena_copy(arena, hm_bytes_of_text(key)),
-                                    .row = hm_store_json_text(row, arena),
-                                    .behind = hm_bytes_of_text(HM_STORE_MERGE)};
-    return true;
-}
-
-static int import_line(struct import *import, unsigned long line, const char *text, size_t size)
-{
-    if (import->count == IMPORT_BATCH_ROWS || import->bytes + size > HM_ROW_BYTES_MAX) {
-        int code = flush_batch(import);
-        if (code != 0) {
-            return code;
-        }
-    }
-    json_error_t error;
-    json_auto_t *json = json_loadb(text, size, 0, &error);
-    struct hm_store_change *change = &import->changes[import->count];
-    if (!parse_line(json, &import->arena, change)) {
-        int code = flush_batch(import);
-        const char *lookalike =
-            hm_text_find_lookalike((struct hm_bytes){(const uint8_t *)text, size});
-        const char *cause = lookalike ? lookalike : error.text;
-        return code ? code
-                    : hm_cli_error(import->cli, HM_BAD_ARGUMENT,
-                                   "line %lu does not have the form {\"put\": KEY, \"row\": "
-                                   "{..}}%s%s; the preceding lines were imported",
-                                   line, json ? "" : ": ", json ? "" : cause);
-    }
-    const json_t *until = json_object_get(json_object_get(json, "row"), "until");
-    /* Also skip rows that would expire during the write. */
-    if (hm_expiry_ms(until) < (int64_t)hm_wall_ms() + WAIT_MS) {
-        (void)hm_cli_error(import->cli, HM_OK, "skipped line %lu: row %.*s has expired", line,
-                           HM_TEXT(change->key));
-        return 0;
-    }
-    import->lines[import->count++] = line;
-    import->bytes += size;
-    if (change->behind.size == 0) {
-        import->row_count++;
-    }
-    return 0;
-}
-
-static int run_import(struct hm_cli *cli)
-{
-    struct import import = {.cli = cli};
-    unsigned long line = 0;
-    size_t capacity = 0;
-    char *text = NULL;
-    int code = 0;
-    for (ssize_t size; code == 0 && (size = getline(&text, &capacity, stdin)) >= 0;) {
-        struct hm_bytes content = {(const uint8_t *)text, (size_t)size};
-        const char *unreadable = line++ == 0 ? hm_text_skip_mark(&content) : nullptr;
-        if (unreadable) {
-            code = hm_cli_error(cli, HM_BAD_ARGUMENT, "nothing was imported: %s", unreadable);
-        } else if (strspn((const char *)content.data, " \t\r\n") < content.size) {
-            code = import_line(&import, line, (const char *)content.data, content.size);
-        }
-    }
-    if (code == 0) {
-        code = flush_batch(&import);
-    }
-    free(text);
-    hm_arena_fini(&import.arena);
-    if (code == 0 && import.refused_count) {
-        return hm_cli_error(cli, HM_TOO_LARGE,
-                            "the import is incomplete: %lu of %lu lines were refused. Correct "
-                            "those lines, and import them again",
-                            import.refused_count, line);
-    }
-    if (code == 0) {
-        hm_cli_print(cli, "%lu rows imported", import.row_count);
-        hm_cli_json_number(cli, NULL, import.row_count);
-    }
-    return code;
-}
-
 /* ---- command table ---- */
 
 static const struct hm_cli_option create_options[] = {
     {"replicas", 'r', "N", "Number of nodes that store the dataset (default: 3)"}, {0}};
-static const struct hm_cli_option drop_options[] = {
+static const struct hm_cli_option confirmation_options[] = {
     {"yes", 'y', NULL, "Do not ask for confirmation"}, {0}};
 static const struct hm_cli_option set_options[] = {
     {"ttl", 't', "TIME", "Expire the row after this time, such as 30m"}, {0}};
-static const struct hm_cli_option import_options[] = {
-    {"progress", 'p', NULL, "Print the number of finished lines after each batch"}, {0}};
 static const struct hm_cli_option list_options[] = {
     {"last", 'n', "N", "List only the last N rows"},
     {"by", 'b', "FIELD", "Sort the rows by this field"},
@@ -714,7 +425,7 @@ static const struct hm_cli_command all[] = {
             "as possible according to the node tag location=LATITUDE,LONGITUDE.",
      .example = "blog --replicas 3", .options = create_options, .run = run_create},
     {"drop", "DATASET", .help = "delete a dataset and all its rows", .example = "blog",
-     .options = drop_options, .run = run_drop},
+     .options = confirmation_options, .run = run_drop},
     {"set", "DATASET KEY FIELD=VALUE..", .help = "set fields of a row, creating the row if needed",
      .doc = "Set fields of a row, and create the row if it does not exist. NAME=TEXT sets a "
             "string, NAME:=JSON sets a number, list or other JSON value, and NAME=@FILE sets the "
@@ -743,7 +454,24 @@ static const struct hm_cli_command all[] = {
     {"import", "DATASET", .help = "import exported rows from standard input", .example = "blog",
      .doc = "Import exported rows from standard input. If the store refuses a line, the command "
             "names that line, imports the other lines, and exits with code 1.",
-     .options = import_options, .run = run_import},
+     .run = hm_store_run_import},
+    {"backup", "DIR", .help = "save all datasets to a directory", .example = "/root/rows",
+     .doc = "Save each dataset to DIR/store/DATASET.gz, as the daily backup does. If a dataset "
+            "cannot be saved, the command keeps its previous dump, saves the other datasets, and "
+            "exits with code 1. Otherwise the command deletes the dumps in DIR/store that are "
+            "more than a week old.",
+     .run = hm_store_run_backup},
+    {"restore", "DIR [DATASET]", .help = "restore datasets from a backup",
+     .example = "/var/backups/hivemind blog",
+     .doc = "Restore datasets from a backup directory, as `hivemind restore` does. Run this "
+            "command as root. Without DATASET, the command restores only the datasets that were "
+            "lost with this machine's disk, and prints the command for each other dataset. With "
+            "DATASET, the command creates that dataset if necessary, and DIR may also be a single "
+            "dump, such as store/before/blog.gz.\vThe import skips the keys that the dataset "
+            "already has. The command asks for confirmation before it adds rows to a dataset that "
+            "has rows, and before it recreates a dataset whose replicas are gone. If the command "
+            "is interrupted, run it again. See `hivemind help datasets` for all cases.",
+     .options = confirmation_options, .run = hm_store_run_restore},
     {"query-file", "FILE", .help = "query a dataset file without a running node",
      .doc =
          "Read a SELECT statement from standard input, run it on a dataset file from the data "
@@ -751,8 +479,8 @@ static const struct hm_cli_command all[] = {
          "after the loss of a cluster. The limits of `query` apply: 1 second and 64 MiB of memory.",
      .example = "/var/lib/hivemind/store/blog-0123456789abcdef.db", .run = hm_store_serve_query}};
 static const struct hm_cli_command *const commands[] = {
-    &all[0], &all[1], &all[2],  &all[3],  &all[4],  &all[5],  &all[6], &all[7],
-    &all[8], &all[9], &all[10], &all[11], &all[12], &all[13], NULL};
+    &all[0], &all[1],  &all[2],  &all[3],  &all[4],  &all[5],  &all[6],  &all[7], &all[8],
+    &all[9], &all[10], &all[11], &all[12], &all[13], &all[14], &all[15], NULL};
 
 extern const struct hm_commands hm_store_commands;
 

@@ -1,5 +1,6 @@
 /* The control side of the store role: its scope, the loss of its last node, and unhealthy datasets.
  */
+#include "modules/roles/store/backup/backup_directory.h"
 #include "modules/roles/store/messages.h"
 
 #include <hivemind/control.h>
@@ -63,14 +64,14 @@ static void check_dataset(struct hm_problem_list *list, const json_t *dataset)
         hm_problem_set_detail(
             list,
             "%s, run on a control node "
-            "with backups: `hivemind store drop %s --yes && hivemind store create %s && "
-            "gzip -dc /var/backups/hivemind/store/%s.gz | hivemind store import %s`. This discards "
+            "with backups: `hivemind store restore " HM_BACKUP_DIRECTORY
+            " %s --yes`. This discards "
             "the rows that were written after the backup",
             json_is_true(json_object_get(dataset, "dropped"))
                 ? "it was dropped after the backup that was restored. To get its rows back"
                 : "all machines that had it are gone, or no longer have it, as after the restore "
                   "of a backup from before `store drop`. If no replica returns",
-            text, text, text, text);
+            text);
     } else if (ready < hm_min(total, 2u)) {
         hm_problem_add(list, ready ? HM_PROBLEM_WARNING : HM_PROBLEM_CRITICAL,
                        ready ? "dataset_degraded" : "dataset_down", text, "dataset %s is %s", text,

@@ -1,10 +1,25 @@
 sqlite = dependency('sqlite3', version: '>=3.34')
+zlib = dependency('zlib', version: '>=1.2.11')
 module = {
   'sources': files(
     'admin.c',
+    'backup/backup_directory.c',
+    'backup/dataset_decision.c',
+    'backup/dataset_survey.c',
+    'backup/dump_backup.c',
+    'backup/dump_file.c',
+    'backup/dump_import.c',
+    'backup/dump_restore.c',
+    'backup/progress_line.c',
+    'backup/restore_advice.c',
+    'backup/restore_progress.c',
+    'cli/cli_requests.c',
+    'cli/row_import.c',
+    'cli/row_listing.c',
     'clock_file.c',
     'commands.c',
     'control_side.c',
+    'dataset_details.c',
     'drop_marker.c',
     'http_routes.c',
     'list_order.c',
@@ -28,7 +43,7 @@ module = {
     'worker.c',
     'write_order.c',
   ),
-  'dependencies': [sqlite, jansson, sodium, threads],
+  'dependencies': [sqlite, jansson, sodium, threads, zlib],
   'exports': ['admin', 'commands', 'control_hooks', 'http_routes'],
-  'static_link_args': ['-lsqlite3'],
+  'static_link_args': ['-lsqlite3', '-lz'],
 }

@@ -46,6 +46,14 @@ enum hm_store_change_kind { HM_STORE_PUT = 1, HM_STORE_PATCH, HM_STORE_DELETE, H
 /* store_manage.what */
 enum hm_store_manage_kind { HM_STORE_CREATE = 1, HM_STORE_DROP, HM_STORE_ADD, HM_STORE_REMOVE };
 
+/* `hivemind store restore` uses three values that have no effect in release 3.0. The first is
+ * store_manage.node of a create: the new dataset's id in hexadecimal. */
+
+/* store_manage.node of a drop: fail with HM_EXISTS if the drop would delete a replica's file. */
+#define HM_STORE_ONLY_IF_GONE "only-if-gone"
+/* store_manage.what of a status request: respond as hm_store_report_details does. */
+#define HM_STORE_DETAILS 255
+
 /* The tag and the struct of each tagged message. Tags are never reused. */
 #define HM_STORE_MESSAGES(X) \
     X(260, dataset)          \

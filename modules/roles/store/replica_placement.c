@@ -10,6 +10,7 @@
 
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -495,7 +496,10 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
             return HM_EXISTS;
         }
         dataset->copies = requested->copies ? requested->copies : REPLICAS_DEFAULT;
-        randombytes_buf(&dataset->id, sizeof dataset->id);
+        dataset->id = strtoull(requested->node.text, nullptr, 16);
+        if (!dataset->id) {
+            randombytes_buf(&dataset->id, sizeof dataset->id);
+        }
         while (dataset->replicas_count < dataset->copies &&
                add_replica(ctx, draft, &(struct hm_name){0}, 0)) {
         }
@@ -505,6 +509,10 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
         }
         return HM_OK;
     case HM_STORE_DROP:
+        if (hm_name_is(&requested->node, HM_STORE_ONLY_IF_GONE) && has_store_member(ctx, dataset)) {
+            hm_buf_printf(why, "a replica of dataset %s has returned", name);
+            return HM_EXISTS;
+        }
         drop_dataset(draft, has_store_member(ctx, dataset));
         return HM_OK;
     case HM_STORE_ADD:

@@ -1,5 +1,8 @@
 /* The store role: replicated datasets that accept reads and writes on every replica. See
  * modules/roles/store/README.md for the guarantees. */
+#include "modules/roles/store/backup/backup_directory.h"
+#include "modules/roles/store/dataset_details.h"
+#include "modules/roles/store/leftover_fix.h"
 #include "modules/roles/store/store.h"
 
 #include <hivemind/base.h>
@@ -197,9 +200,14 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
 /* Replies with the status of all datasets. Fails if the request specifies an unknown dataset. */
 static void reply_with_status(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    if (job->body.size == 0 ||
-        (hm_store_read_body(job, HM_KIND_store_manage) &&
-         hm_store_look_up(hm_module_state(ctx), &job->message.store_manage.dataset, job))) {
+    const struct hm_store_manage *requested = &job->message.store_manage;
+    const struct hm_store_dataset *dataset = nullptr;
+    if (job->body.size && hm_store_read_body(job, HM_KIND_store_manage)) {
+        dataset = hm_store_look_up(hm_module_state(ctx), &requested->dataset, job);
+    }
+    if (dataset && requested->what == HM_STORE_DETAILS) {
+        hm_store_report_details(ctx, dataset, hm_id_is_none(&job->from), &job->answer);
+    } else if (dataset || job->body.size == 0) {
         hm_store_report_status(ctx, &job->answer);
     }
     hm_store_end_job(ctx, job);
@@ -340,10 +348,11 @@ static void report_fault(struct hm_module_ctx *ctx, const struct hm_store_datase
     if (dataset->status == HM_DAMAGED) {
         hm_module_status_field(
             ctx, key,
-            "the dataset file is corrupt, and there is no other replica; gzip -dc "
-            "/var/backups/hivemind/store/%s.gz >/root/rows && mv %s.damaged* /root && "
-            "hivemind store import %s </root/rows  # overwrites /root/rows, and discards the rows "
-            "that were written after the backup. Backups are on the control nodes",
+            "the dataset file is corrupt, and there is no other replica; gzip "
+            "-t " HM_BACKUP_DIRECTORY
+            "/store/%s.gz && mv %s.damaged* /root && hivemind store restore " HM_BACKUP_DIRECTORY
+            " %s  # discards the rows that were written after the backup. Backups are on the "
+            "control nodes",
             name, dataset->files->path, name);
     } else if (dataset->backup_error) {
         hm_module_status_field(
@@ -385,39 +394,20 @@ static void report_fault(struct hm_module_ctx *ctx, const struct hm_store_datase
     }
 }
 
-/* The status has a field with this prefix and the name of each leftover file. */
-#define LEFTOVER_FIELD "leftover_file."
-
-/* The fix that doctor suggests for a leftover file; `read` is a command that prints its rows. The
- * fix deletes the file only if `read` has succeeded (hence no pipe), and if the node still reports
- * the file, which may have become a replica again. That check follows `store create`, because a
- * node does not reclaim a file once another dataset has the name. */
-#define LEFTOVER_FILE_FIX(read)                                                               \
-    "a leftover file may contain rows that were never replicated. Importing them overwrites " \
-    "newer rows with the same keys; f=%s && d=%.*s && " read " >/root/rows && "               \
-    "(hivemind store status $d >/dev/null 2>&1 || hivemind store create $d) && "              \
-    "(hivemind status --format json | grep -qF \"\\\"" LEFTOVER_FIELD                         \
-    "$(basename \"$f\")\\\":\" || "                                                           \
-    "! echo \"not a leftover file: $f\") && "                                                 \
-    "hivemind store export $d >/root/before-$(date +%%s) && "                                 \
-    "hivemind store import $d </root/rows && rm \"$f\""                                       \
-    "  # overwrites /root/rows and the rows with the same keys, and deletes the leftover file"
-
 static void report_leftover_file(struct hm_module_ctx *ctx, const char *path)
 {
     const char *file = strrchr(path, '/') + 1;
     int name_size = (int)(strrchr(file, '-') ? strrchr(file, '-') - file : 0);
-    bool is_quarantined = strcmp(strrchr(file, '.'), "." HM_STORE_QUARANTINE) == 0;
     char key[HM_NAME_MAX + 20];
     snprintf(key, sizeof key, "failing dataset %.*s", name_size, file);
-    hm_module_status_field(
-        ctx, key,
-        is_quarantined ? LEFTOVER_FILE_FIX("cat \"$f\"")
-                       : LEFTOVER_FILE_FIX("sqlite3 -readonly \"$f\" \"SELECT json_object('put', "
-                                           "key, 'row', json(row)) FROM rows\""),
-        path, name_size, file);
+    hm_module_status_field(ctx, key,
+                           HM_LEFTOVER_FIX("a leftover file may contain rows that were never "
+                                           "replicated. Importing them overwrites newer rows with "
+                                           "the same keys; ",
+                                           path),
+                           path, name_size, file);
     HM_LOCAL(hm_buf, file_key);
-    hm_buf_printf(&file_key, LEFTOVER_FIELD "%s", file);
+    hm_buf_printf(&file_key, HM_LEFTOVER_FIELD "%s", file);
     hm_module_status_field(ctx, hm_buf_text(&file_key), "%s", path);
 }
 

@@ -101,7 +101,8 @@ def test_backup_sandbox_permits_every_destination(boot):
         host.run(f"install -d -o nobody {directory} && systemctl start hivemind-backup && rm {directory}/hivemind-*/control.backup")
 
     # A partial backup is copied, and is reported as a failure.
-    host.write("/usr/local/bin/hivemind", '#!/bin/sh\n[ "$1" != role ] && exec /usr/bin/hivemind "$@"\n')
+    host.write("/usr/local/bin/hivemind", '#!/bin/sh\n[ "$1 $2" != "store backup" ] && exec /usr/bin/hivemind "$@"\n'
+               'echo cannot back up datasets >&2; exit 1\n')
     host.run("chmod +x /usr/local/bin/hivemind && ! systemctl start hivemind-backup && ls /mnt/backups/hivemind-*/control.backup")
     assert "cannot back up datasets" in host.run("hivemind doctor", check=False).stdout
 

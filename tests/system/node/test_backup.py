@@ -560,82 +560,52 @@ case "$*" in
 "control backup --check "*json) read -r id log <"$4" && printf '{\n  "cluster": "%s",\n  "node": "n1%s"\n}\n' "$id" "$ODD" ;;
 "control backup --check "*) read -r id log <"$4" && echo "$log" ;;
 "control backup "*) echo $CLUSTER $LOG >"$3" ;;
-"role list") [ -e "$GONE" ] || echo "store  n1" ;;
-"store create "*) touch "$GONE"; exit 4 ;;
-"store list "*) exit 4 ;;
-"store status --format json") printf '{"dataset": "%s", "replicas": [{"node": "n1", "state": "ready"}]}\\n' lost ../../../blog blog $ENDLESS ;;
-"store export lost") echo half; exit 1 ;;
-"store export "*) echo "${ROWS-rows}" ;;
+"store backup "*) echo "${ROWS-rows}" | gzip >"$3/store/blog.gz"; echo "hivemind: cannot back up these datasets: lost." >&2; exit 1 ;;
 esac
 """
 
-# Time passes in the file $CLOCK alone, while datasets are saved that never end.
-DATE = """#!/bin/sh
-[ "$*" = +%s ] && [ "$CLOCK" ] && exec cat "$CLOCK"
-exec /bin/date "$@"
-"""
 TIMEOUT = """#!/bin/sh
-case "$*" in *"store export endless"*) ;; "-k 10 6h ssh"*) shift 3; exec /usr/bin/timeout 3 "$@" ;; *) exec /usr/bin/timeout "$@" ;; esac
-case $1 in *h) seconds=$((${1%h} * 3600)) ;; 0) seconds=1000000 ;; *) seconds=$1 ;; esac # 0: there is no end
-echo $(($(cat "$CLOCK") + seconds)) >"$CLOCK"
-exit 124
+case "$*" in "-k 10 6h ssh"*) shift 3; exec /usr/bin/timeout 3 "$@" ;; *) exec /usr/bin/timeout "$@" ;; esac
 """
 
 
 @pytest.mark.needs("mounts")
 def test_the_daily_backup_handles_foreign_clusters_and_disk_faults():
-    """Other clusters, places without their disk, full disks, and datasets that only a liar has."""
+    """Other clusters, places without their disk, and full disks."""
     with Cluster() as cluster:
         here = cluster.dir
         for path in "bin", "var", "srv", "nas":
             (here / path).mkdir()
-        for name, text in {"hivemind": NODE, "date": DATE, "timeout": TIMEOUT, "apt-get": "#!/bin/sh\nexit 1\n",
+        for name, text in {"hivemind": NODE, "timeout": TIMEOUT, "apt-get": "#!/bin/sh\nexit 1\n",
                            "flock": '#!/bin/sh\nshift 2; exec /usr/bin/flock --nonblock "$@"\n',
                            "ssh": '#!/bin/sh\n[ ! "$WHY" ] || { echo "$WHY" >&2; exit 255; }\nshift $(($# - 1)); [ ! "$SILENT" ] || sleep 100; ulimit -f ${ROOM:-unlimited}; exec sh -c "$1"\n'}.items():
             (here / "bin" / name).write_text(text)
             (here / "bin" / name).chmod(0o755)
 
-        def save(directory, id, words="save", stream="stderr", **more):
+        def save(directory, id, **more):
             env = {"PATH": f"{here}/bin:{os.environ['PATH']}", "COPY_TO": directory, "CLUSTER": id, **more}
-            script = f"mount --bind {here}/var /var; mount --bind {here}/srv /srv; exec sh {ROOT}/modules/commands/setup/backup.sh {words}"
-            return getattr(subprocess.run(["unshare", "--mount", "sh", "-ec", script], env=env, text=True, capture_output=True,
-                                          check=False), stream)
+            script = f"mount --bind {here}/var /var; mount --bind {here}/srv /srv; exec sh {ROOT}/modules/commands/setup/backup.sh save"
+            return subprocess.run(["unshare", "--mount", "sh", "-ec", script], env=env, text=True, capture_output=True, check=False).stderr
 
         def files(path):
             return sorted(one.name for one in (here / path).iterdir())
 
         far = f"nas:{here}/nas"
         assert "cannot back up these datasets: lost." in save(far, "a1")
-        assert files("var/backups/hivemind/store") == ["blog.gz"] and not (here / "var/blog.gz").exists()
         assert files("nas/hivemind-n1-a1/store") == ["blog.gz"]
         os.chown(here / "var/backups/hivemind/id", 1, 1)
         save(far, "a1")
         assert (here / "nas/hivemind-n1-a1/id").stat().st_uid == 0, "NFS does not let root give files an owner"
         assert (here / "nas/hivemind-n1-a1/control.backup").stat().st_nlink == 1, "exFAT and many shares have no hard links"
-        assert "hivemind role add store && " in save(far, "a1", "rows /var/backups/hivemind", "stdout", GONE=f"{here}/gone"), \
-            "the only machine with the role is a member of the restored cluster for some seconds"
-        save(far, "a1", ROWS="row " + os.urandom(100).hex())
-        os.utime(here / "var/backups/hivemind/store/blog.gz", (0, 0))  # its machine was away for weeks
-        for rows in "", "", "new " + os.urandom(30).hex(), "":  # of each night
-            save(far, "a1", ROWS=rows)
-        assert gzip.decompress((here / "nas/hivemind-n1-a1/store/before/blog.gz").read_bytes()).startswith(b"row "), \
-            "a replica that has lost its disk takes the rows out of the backup, too"
-        assert (here / "var/backups/hivemind/store/before/blog.gz").stat().st_mtime > 0, "its week is over before it has begun"
         save(far, "a1", LOG="role.names 9 1")
         save(far, "a1", LOG="role.names 1 0")
         save(far, "a1")
         saved = (here / "nas/hivemind-n1-a1/control-names.backup").read_text()
         assert saved == "a1 role.names 9 1\n", "when the machines with role names are gone, the last backup with the names goes, too"
-        clock = here / "clock"
-        clock.write_text("0")
-        save(far, "a1", CLOCK=str(clock), ENDLESS=" ".join(f"endless{i}" for i in range(40)))
-        assert 3600 < int(clock.read_text()) < 12 * 3600, "systemd ends the backup before its copy"
-        save(far, "a1", ODD=f"$(rm${{IFS}}{clock})")
-        assert clock.exists(), "who takes over the node is root by the name that it gives itself"
-        (here / "var/backups/hivemind/rows-of-blog").touch()
-        os.utime(here / "var/backups/hivemind/store/blog.gz", (0, 0))
-        assert "cannot back up these datasets: blog lost." in save(far, "a1") and files("nas/hivemind-n1-a1/store") == ["before", "blog.gz"], \
-            "a restore of blog was interrupted: its rows are in the backup alone"
+        victim = here / "victim"
+        victim.touch()
+        save(far, "a1", ODD=f"$(rm${{IFS}}{victim})")
+        assert victim.exists(), "who takes over the node is root by the name that it gives itself"
         save(far, "b2")
         assert files("nas") == ["hivemind-n1-a1", "hivemind-n1-b2"], "the backup of the cluster before is still there"
         assert files("var/backups") == ["hivemind", "hivemind-a1", "hivemind.lock"]
@@ -805,14 +775,14 @@ def test_doctor_reports_a_dataset_that_lost_its_disk():
         node.start()
         until("it is back", node.is_healthy)
         until("doctor says so", lambda: "dataset blog is empty" in doctor())
-        assert "gzip -dc /var/backups/hivemind/store/blog.gz | hivemind store import blog" in doctor()
+        assert "hivemind store restore /var/backups/hivemind/store/blog.gz blog" in doctor()
         run_ok(node, "store set", "blog", "ann", "age=34")
         node.stop()
         file, = (node.data / "store").glob("blog-*.db")
         file.write_bytes(b"no database" * 1000)
         for _ in range(2):
             node.start()
-            until("doctor names the file", lambda: f"blog.gz >/root/rows && mv {file}.damaged* /root && hivemind" in doctor())
+            until("doctor names the file", lambda: f"blog.gz && mv {file}.damaged* /root && hivemind" in doctor())
             assert "no replica of dataset blog responds" in node.cli("store get", "blog", "ann").stderr, "it would seem to be empty"
             node.stop()
         node.start()

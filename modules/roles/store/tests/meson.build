@@ -1,6 +1,8 @@
 store = declare_dependency(dependencies: [module_dependency['store'], output, declare_dependency(link_with: io_lib)])
 
 unit_tests += [
+  ['dataset_decision', files('test_dataset_decision.c'), [store]],
+  ['dump_backup', files('test_dump_backup.c'), [store, declare_dependency(link_args: '-Wl,--wrap=clock_gettime')]],
   ['request_numbers', files('test_request_numbers.c'), [base]],
   ['row_merge', files('test_row_merge.c'), [store]],
   ['store_clock', files('test_store_clock.c'), [store, declare_dependency(link_args: '-Wl,--wrap=hm_boot_id')]],

@@ -23,6 +23,7 @@
 
 /* One invocation of a command. */
 struct hm_cli;
+struct hm_buf;
 
 struct hm_cli_option {
     const char *name;  /* "owner" is --owner; NULL ends the list */
@@ -109,6 +110,10 @@ struct hm_cli_reply {
  * the timeout. */
 int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t size,
                    uint32_t wait_ms, struct hm_cli_reply *reply);
+/* Like hm_cli_request, but for a request that may fail: returns 0 and prints nothing if any reply
+ * has arrived. The status is HM_UNREACHABLE if no member has the role. Since ABI 18. */
+int hm_cli_try_request(struct hm_cli *cli, uint32_t number, const void *body, size_t size,
+                       uint32_t wait_ms, struct hm_cli_reply *reply);
 /* Prints `plan` and prompts for confirmation, unless --yes was given. The command must define
  * that option with key 'y'. If the user declines, prints a message and returns false; exit with
  * code 1. */
@@ -123,6 +128,8 @@ bool hm_cli_confirm(struct hm_cli *cli, const char *plan);
 /* Prints a line immediately. */
 void hm_cli_print(struct hm_cli *cli, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Appends one word of a suggested shell command, quoted if necessary. Since ABI 18. */
+void hm_cli_append_word(struct hm_buf *command, const char *word);
 /* hm_cli_table starts a table, after printing the previous table, if any. `headings` is
  * NULL-terminated and must remain valid. hm_cli_cell appends cells row by row. */
 void hm_cli_table(struct hm_cli *cli, const char *const *headings);
