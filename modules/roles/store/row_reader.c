@@ -93,13 +93,14 @@ static enum hm_status answer_one(struct hm_store_file *file, const struct hm_sto
 /* Selects the rows with a key prefix between two cursor keys, in reverse order for `last`. When
  * sorting by a field, only the keys are sorted, and only as many as fit into a response. The
  * cursor filter is applied outside the subquery: LIMIT -1 makes SQLite evaluate each row only
- * once. */
+ * once. SQLite seeks to only one lower bound, so the higher bound is computed, and the + keeps the
+ * other term from being used instead. */
 static sqlite3_stmt *select_rows(struct hm_store_file *file, const struct hm_store_read *read,
                                  struct hm_buf *end, struct hm_buf *by, int64_t now_ms)
 {
-#define KEYED                                                                                  \
-    "SELECT key, fields(cells) FROM kept WHERE key >= ? AND key > ? AND key < ? AND ends > ? " \
-    "ORDER BY "
+#define KEYED                                                                     \
+    "SELECT key, fields(cells) FROM kept WHERE key >= max(?1, ?2) AND +key > ?2 " \
+    "AND key < ?3 AND ends > ?4 ORDER BY "
 #define SORT_VALUE     "ifnull(fields(cells, ?1), -9e999)"
 #define SORT_KEY_OF(n) "((SELECT " SORT_VALUE " FROM kept WHERE key = " n " AND ends > ?4), " n ")"
 #define SORTED_ROWS                                                                            \

@@ -47,14 +47,22 @@ static void import_fini(struct import *import)
 
 /* ---- what the dataset has ---- */
 
-/* Returns a text that sorts just before a key that is not empty: the key without its last
- * character. */
-static struct hm_bytes find_lower_bound(struct hm_bytes key)
+/* Returns the whole characters within the first `size` bytes of a longer key. */
+static struct hm_bytes shorten_key(struct hm_bytes key, size_t size)
 {
-    do {
-        key.size--;
-    } while (key.size && (key.data[key.size] & 0xc0) == 0x80);
-    return key;
+    while (size && (key.data[size] & 0xc0) == 0x80) {
+        size--;
+    }
+    return (struct hm_bytes){key.data, size};
+}
+
+static struct hm_bytes find_common_prefix(struct hm_bytes first, struct hm_bytes last)
+{
+    size_t size = 0;
+    while (size < first.size && size < last.size && first.data[size] == last.data[size]) {
+        size++;
+    }
+    return size == first.size ? first : shorten_key(first, size);
 }
 
 static bool is_equal_row(const struct hm_store_change *change, const json_t *row)
@@ -88,17 +96,21 @@ static int read_presence(struct import *import)
     const struct hm_import_batch *batch = &import->batch;
     HM_LOCAL(hm_buf, after);
     HM_LOCAL(hm_buf, before);
-    hm_buf_set(&after, find_lower_bound(batch->changes[0].key));
-    hm_buf_set(&before, batch->changes[batch->count - 1].key);
+    const struct hm_bytes first_key = batch->changes[0].key;
+    const struct hm_bytes last_key = batch->changes[batch->count - 1].key;
+    /* A replica of release 3.0 scans from the start of the prefix, whatever `after` is. */
+    const struct hm_bytes prefix = find_common_prefix(first_key, last_key);
+    hm_buf_set(&after, shorten_key(first_key, first_key.size - 1)); /* sorts just before that key */
+    hm_buf_set(&before, last_key);
     hm_buf_append_text(&before, "\x01"); /* the successor, because no key has a NUL byte */
     for (uint32_t i = 0; i < batch->count; i++) {
         import->presence[i] = ABSENT;
     }
     for (uint32_t next = 0; next < batch->count;) {
         json_auto_t *page = nullptr;
-        struct hm_store_message message =
-            HM_STORE_MSG(store_read, .dataset = batch->dataset, .after = hm_buf_view(&after),
-                         .before = hm_buf_view(&before), .max_count = HM_STORE_READ_IN_PARTS);
+        struct hm_store_message message = HM_STORE_MSG(
+            store_read, .dataset = batch->dataset, .key = prefix, .after = hm_buf_view(&after),
+            .before = hm_buf_view(&before), .max_count = HM_STORE_READ_IN_PARTS);
         int code = hm_store_request_json(batch->cli, HM_STORE_REQUEST_READ, &message,
                                          HM_STORE_WAIT_MS, false, &page);
         if (code != 0) {

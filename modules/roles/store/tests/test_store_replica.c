@@ -828,3 +828,33 @@ TEST(test_every_row_of_an_announcement_is_verified)
         end_pair(&pair);
     }
 }
+
+static int count_step(void *steps)
+{
+    ++*(unsigned *)steps;
+    return 0;
+}
+
+TEST(test_a_page_does_not_scan_the_rows_before_its_cursor)
+{
+    static constexpr unsigned ROWS = 1000;
+    struct pair pair;
+    HM_LOCAL(hm_buf, answer);
+    begin_pair(&pair);
+    for (unsigned i = 0; i < ROWS; i++) {
+        char key[8];
+        snprintf(key, sizeof key, "k%03u", i);
+        change_row(&pair, 0,
+                   &(struct hm_store_change){.what = HM_STORE_PUT, .key = hm_bytes_of_text(key)});
+    }
+    struct hm_store_replica *replica = &pair.replicas[0];
+    struct hm_store_read read = {.key = hm_bytes_of_text("k"), .after = hm_bytes_of_text("k998")};
+    unsigned steps = 0;
+    sqlite3_progress_handler(replica->file.db, 1, count_step, &steps);
+    assert_int_equal(hm_reader_answer(&replica->file, &replica->vector, &read,
+                                      &(struct hm_store_vector){}, (int64_t)pair.now_ms, &answer),
+                     HM_OK);
+    assert_non_null(strstr(hm_buf_text(&answer), "[{\"key\":\"k999\",\"row\":{}}]"));
+    assert_true(steps < ROWS / 10);
+    end_pair(&pair);
+}
