@@ -1,8 +1,8 @@
 /* The store role: replicated datasets that accept reads and writes on every replica. See
  * modules/roles/store/README.md for the guarantees. */
 #include "modules/roles/store/backup/backup_directory.h"
-#include "modules/roles/store/dataset_details.h"
-#include "modules/roles/store/leftover_fix.h"
+#include "modules/roles/store/backup/dataset_details.h"
+#include "modules/roles/store/backup/leftover_fix.h"
 #include "modules/roles/store/store.h"
 
 #include <hivemind/base.h>

@@ -186,8 +186,13 @@ def test_a_restore_beside_another_store_node_recreates_only_named_datasets():
         counts = {status["dataset"]: status["replica_count"] for status in restoring.json("store status")}
         assert (counts["local"], counts["lost"]) == (1, 2), counts
 
-        other.start()
-        until("the stopped replica returns with its newer row", lambda: read_state(restoring, "stopped") == "paid", 30)
+        def start_replica_before_drop(turn):
+            if turn == 3 and not other.alive():
+                other.start()
+                until("the stopped replica returns with its newer row", lambda: read_state(restoring, "stopped") == "paid", 30)
+
+        assert interrupt_restore(restoring, f'"{dumps.parent}" stopped --yes --timeout 60s', start_replica_before_drop) == 0
+        assert read_state(restoring, "stopped") == "paid", "the drop has deleted a running replica"
         assert "dataset stopped keeps its current rows" in run_successfully(restoring, f'{SCRIPT} rows "{dumps.parent}"')
         run_ok(restoring, "store drop unsaved --yes")
         until("the backup succeeds", lambda: run_as_on_machine(cluster, restoring, "hivemind store backup /var/backups/hivemind").returncode == 0)

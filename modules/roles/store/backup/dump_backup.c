@@ -204,8 +204,7 @@ static void delete_outdated_dumps(struct backup *backup, const char *directory)
     }
 }
 
-/* Lists the datasets of the cluster, and those with an incomplete restore, which may be missing.
- * `*has_store` tells whether a member has the store role. */
+/* `*has_store` tells whether a member has the store role. */
 static int list_datasets(struct backup *backup, bool *has_store)
 {
     struct hm_cli *cli = backup->cli;
@@ -228,21 +227,17 @@ static int list_datasets(struct backup *backup, bool *has_store)
         hm_dataset_names_add(&backup->datasets,
                              hm_bytes_of_text(hm_json_text_at(status, "dataset")));
     }
+    return 0;
+}
+
+static int save_datasets(struct backup *backup, bool has_store)
+{
+    struct hm_cli *cli = backup->cli;
+    /* An incomplete restore may not have created its dataset yet. */
     (void)hm_dataset_names_add_files(&backup->unfinished, HM_BACKUP_DIRECTORY, HM_PROGRESS_PREFIX,
                                      "");
     HM_EACH(backup->unfinished.items, backup->unfinished.count, name) {
         hm_dataset_names_add(&backup->datasets, hm_name_bytes(name));
-    }
-    return 0;
-}
-
-static int save_datasets(struct backup *backup)
-{
-    struct hm_cli *cli = backup->cli;
-    bool has_store = false;
-    int code = list_datasets(backup, &has_store);
-    if (code != 0) {
-        return code;
     }
     HM_LOCAL(hm_buf, failed);
     hm_cli_json_array(cli, nullptr);
@@ -271,6 +266,11 @@ int hm_store_run_backup(struct hm_cli *cli)
     if (!*backup.directory) {
         return hm_cli_usage_error(cli, "DIR must not be empty");
     }
+    bool has_store = false;
+    int code = list_datasets(&backup, &has_store);
+    if (code != 0) {
+        return code;
+    }
     backup.dumps = hm_backup_path(&backup.arena, "%s/store", backup.directory);
     backup.earlier_dumps = hm_backup_path(&backup.arena, "%s/before", backup.dumps);
     int error = hm_backup_make_directory(backup.dumps);
@@ -284,5 +284,5 @@ int hm_store_run_backup(struct hm_cli *cli)
                             hm_backup_lock_failure(errno));
     }
     backup.deadline = hm_now_ms() + BACKUP_MS;
-    return save_datasets(&backup);
+    return save_datasets(&backup, has_store);
 }

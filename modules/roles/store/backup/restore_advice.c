@@ -1,5 +1,5 @@
 #include "modules/roles/store/backup/restore_advice.h"
-#include "modules/roles/store/leftover_fix.h"
+#include "modules/roles/store/backup/leftover_fix.h"
 
 #include <hivemind/base.h>
 

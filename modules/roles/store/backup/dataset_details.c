@@ -1,4 +1,4 @@
-#include "modules/roles/store/dataset_details.h"
+#include "modules/roles/store/backup/dataset_details.h"
 
 #include <hivemind/base.h>
 #include <hivemind/json.h>
