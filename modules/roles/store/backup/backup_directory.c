@@ -64,7 +64,7 @@ void hm_dataset_names_fini(struct hm_dataset_names *names)
 
 /* ---- directories ---- */
 
-const char *hm_backup_path(struct hm_arena *arena, const char *format, ...)
+const char *hm_dumps_path(struct hm_arena *arena, const char *format, ...)
 {
     char path[PATH_MAX + 1]; /* the kernel refuses a truncated path as too long */
     va_list arguments;
@@ -74,7 +74,7 @@ const char *hm_backup_path(struct hm_arena *arena, const char *format, ...)
     return hm_arena_text(arena, path, strlen(path));
 }
 
-int hm_backup_make_directory(const char *path)
+int hm_dumps_make_directory(const char *path)
 {
     if (mkdir(path, 0700) == 0 || errno == EEXIST) {
         return 0;
@@ -83,7 +83,7 @@ int hm_backup_make_directory(const char *path)
     HM_AUTO_FREE char *copy = hm_copy_text(path);
     const char *parent = dirname(copy);
     if (error == ENOENT && strlen(parent) < strlen(path)) {
-        error = hm_backup_make_directory(parent);
+        error = hm_dumps_make_directory(parent);
     }
     if (error == 0 && mkdir(path, 0700) != 0) {
         error = errno;
@@ -91,7 +91,7 @@ int hm_backup_make_directory(const char *path)
     return error;
 }
 
-int hm_backup_lock(const char *path, int flags)
+int hm_dumps_lock(const char *path, int flags)
 {
     const hm_ms deadline = hm_now_ms() + LOCK_MS;
     int fd = open(path, flags | O_CLOEXEC, 0600);
@@ -105,7 +105,7 @@ int hm_backup_lock(const char *path, int flags)
     return fd;
 }
 
-const char *hm_backup_lock_failure(int error)
+const char *hm_dumps_lock_failure(int error)
 {
     return error == EWOULDBLOCK ? "another backup or restore is running on this machine. To stop a "
                                   "backup, run `systemctl stop hivemind-backup`"
@@ -145,7 +145,7 @@ void hm_new_file_fini(struct hm_new_file *file)
     hm_buf_fini(&file->temporary_path);
 }
 
-int hm_backup_write(int fd, struct hm_bytes bytes)
+int hm_dumps_write(int fd, struct hm_bytes bytes)
 {
     for (size_t done = 0; done < bytes.size;) {
         ssize_t size = write(fd, bytes.data + done, bytes.size - done);
@@ -157,17 +157,17 @@ int hm_backup_write(int fd, struct hm_bytes bytes)
     return 0;
 }
 
-int hm_backup_replace_file(const char *path, struct hm_bytes content)
+int hm_dumps_replace_file(const char *path, struct hm_bytes content)
 {
     HM_AUTO(hm_new_file_fini) struct hm_new_file file = {.fd = -1};
     int error = hm_new_file_open(&file, path);
     if (error == 0) {
-        error = hm_backup_write(file.fd, content);
+        error = hm_dumps_write(file.fd, content);
     }
     return error ? error : hm_new_file_commit(&file);
 }
 
-int hm_backup_copy_file(const char *source, const char *path)
+int hm_dumps_copy_file(const char *source, const char *path)
 {
     struct stat about;
     HM_AUTO_CLOSE int input = open(source, O_RDONLY | O_CLOEXEC);
@@ -178,7 +178,7 @@ int hm_backup_copy_file(const char *source, const char *path)
     int error = hm_new_file_open(&file, path);
     uint8_t chunk[1 << 16];
     for (ssize_t size; error == 0 && (size = read(input, chunk, sizeof chunk)) != 0;) {
-        error = size < 0 ? errno : hm_backup_write(file.fd, (struct hm_bytes){chunk, (size_t)size});
+        error = size < 0 ? errno : hm_dumps_write(file.fd, (struct hm_bytes){chunk, (size_t)size});
     }
     if (error == 0 && futimens(file.fd, (struct timespec[]){about.st_atim, about.st_mtim}) != 0) {
         error = errno;

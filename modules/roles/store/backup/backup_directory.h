@@ -31,15 +31,15 @@ int hm_dataset_names_add_files(struct hm_dataset_names *names, const char *direc
 void hm_dataset_names_fini(struct hm_dataset_names *names);
 
 /* Returns a formatted path, which `arena` owns. */
-[[gnu::format(printf, 2, 3)]] const char *hm_backup_path(struct hm_arena *arena, const char *format,
-                                                         ...);
+[[gnu::format(printf, 2, 3)]] const char *hm_dumps_path(struct hm_arena *arena, const char *format,
+                                                        ...);
 /* Creates a directory and its parents, for the owner only. Returns 0 or an errno value. */
-[[nodiscard]] int hm_backup_make_directory(const char *path);
+[[nodiscard]] int hm_dumps_make_directory(const char *path);
 /* Opens `path` with `flags`, and waits up to a minute for its exclusive lock. Returns the
  * descriptor, or -1 with errno set; EWOULDBLOCK means that the wait has timed out. */
-[[nodiscard]] int hm_backup_lock(const char *path, int flags);
-/* Returns the cause and the advice for an errno value of hm_backup_lock. */
-const char *hm_backup_lock_failure(int error);
+[[nodiscard]] int hm_dumps_lock(const char *path, int flags);
+/* Returns the cause and the advice for an errno value of hm_dumps_lock. */
+const char *hm_dumps_lock_failure(int error);
 
 /* A file that replaces `path` only once it is complete and durable. */
 struct hm_new_file {
@@ -56,7 +56,7 @@ struct hm_new_file {
 void hm_new_file_fini(struct hm_new_file *file);
 
 /* Writes all bytes. Returns 0 or an errno value. */
-[[nodiscard]] int hm_backup_write(int fd, struct hm_bytes bytes);
+[[nodiscard]] int hm_dumps_write(int fd, struct hm_bytes bytes);
 /* Replace a file atomically; a copy keeps the modification time. Return 0 or an errno value. */
-[[nodiscard]] int hm_backup_replace_file(const char *path, struct hm_bytes content);
-[[nodiscard]] int hm_backup_copy_file(const char *source, const char *path);
+[[nodiscard]] int hm_dumps_replace_file(const char *path, struct hm_bytes content);
+[[nodiscard]] int hm_dumps_copy_file(const char *source, const char *path);

@@ -112,13 +112,13 @@ static uint64_t measure_file(const char *path)
 static int keep_larger_dump(struct backup *backup, const struct writer *writer, uint64_t new_bytes)
 {
     const char *path = writer->file.path;
-    const char *kept = hm_backup_path(&backup->arena, "%s/%s" HM_DUMP_SUFFIX, backup->earlier_dumps,
-                                      writer->dataset->text);
+    const char *kept = hm_dumps_path(&backup->arena, "%s/%s" HM_DUMP_SUFFIX, backup->earlier_dumps,
+                                     writer->dataset->text);
     const uint64_t previous_bytes = measure_file(path);
     if (previous_bytes <= 2 * new_bytes || previous_bytes <= measure_file(kept)) {
         return 0;
     }
-    int error = hm_backup_make_directory(backup->earlier_dumps);
+    int error = hm_dumps_make_directory(backup->earlier_dumps);
     /* Restart its week; the file may be older if the replica was offline. */
     if (error == 0 && (utimensat(AT_FDCWD, path, nullptr, 0) != 0 || rename(path, kept) != 0)) {
         error = errno;
@@ -156,7 +156,7 @@ static int save_dataset(struct backup *backup, const struct hm_name *name)
         return hm_cli_error(cli, HM_TIMEOUT, "cannot save dataset %s within six hours", name->text);
     }
     const char *path =
-        hm_backup_path(&backup->arena, "%s/%s" HM_DUMP_SUFFIX, backup->dumps, name->text);
+        hm_dumps_path(&backup->arena, "%s/%s" HM_DUMP_SUFFIX, backup->dumps, name->text);
     struct writer writer = {.dataset = name, .deadline = now + (backup->deadline - now) / 2};
     int code = 0;
     int error = hm_new_file_open(&writer.file, path);
@@ -175,8 +175,8 @@ static int save_dataset(struct backup *backup, const struct hm_name *name)
     if (code != 0) {
         return code;
     }
-    (void)!unlink(hm_backup_path(&backup->arena, "%s/" HM_DEFERRED_PREFIX "%s", backup->directory,
-                                 name->text));
+    (void)!unlink(hm_dumps_path(&backup->arena, "%s/" HM_DEFERRED_PREFIX "%s", backup->directory,
+                                name->text));
     hm_cli_print(cli, "saved dataset %s: %" PRIu64 " rows", name->text, writer.row_count);
     hm_cli_json_object(cli, nullptr);
     hm_cli_json_text(cli, "dataset", name->text, name->size);
@@ -196,7 +196,7 @@ static void delete_outdated_dumps(struct backup *backup, const char *directory)
     (void)hm_dataset_names_add_files(&names, directory, "", HM_DUMP_SUFFIX);
     HM_EACH(names.items, names.count, name) {
         const char *path =
-            hm_backup_path(&backup->arena, "%s/%s" HM_DUMP_SUFFIX, directory, name->text);
+            hm_dumps_path(&backup->arena, "%s/%s" HM_DUMP_SUFFIX, directory, name->text);
         struct stat about;
         if (stat(path, &about) == 0 && about.st_mtime <= time(nullptr) - RETENTION_S) {
             (void)!unlink(path);
@@ -271,17 +271,17 @@ int hm_store_run_backup(struct hm_cli *cli)
     if (code != 0) {
         return code;
     }
-    backup.dumps = hm_backup_path(&backup.arena, "%s/store", backup.directory);
-    backup.earlier_dumps = hm_backup_path(&backup.arena, "%s/before", backup.dumps);
-    int error = hm_backup_make_directory(backup.dumps);
+    backup.dumps = hm_dumps_path(&backup.arena, "%s/store", backup.directory);
+    backup.earlier_dumps = hm_dumps_path(&backup.arena, "%s/before", backup.dumps);
+    int error = hm_dumps_make_directory(backup.dumps);
     if (error != 0) {
         return hm_cli_error(cli, HM_IO, "cannot create %s: %s", backup.dumps, strerror(error));
     }
     /* NFS cannot lock a directory, and the daily backup has a lock of its own. */
-    HM_AUTO_CLOSE int lock = hm_backup_lock(backup.dumps, O_RDONLY);
+    HM_AUTO_CLOSE int lock = hm_dumps_lock(backup.dumps, O_RDONLY);
     if (lock < 0 && errno == EWOULDBLOCK) {
         return hm_cli_error(cli, HM_BUSY, "cannot lock %s: %s", backup.dumps,
-                            hm_backup_lock_failure(errno));
+                            hm_dumps_lock_failure(errno));
     }
     backup.deadline = hm_now_ms() + BACKUP_MS;
     return save_datasets(&backup, has_store);

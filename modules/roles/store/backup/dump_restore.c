@@ -179,14 +179,14 @@ static int defer_dataset(struct task *task)
     HM_LOCAL(hm_buf, count);
     hm_buf_printf(&count, "%u\n", find_replica_count(task));
     const char *copy =
-        hm_backup_path(&task->restore->arena, OWN_DUMPS "/%s" HM_DUMP_SUFFIX, task->name->text);
+        hm_dumps_path(&task->restore->arena, OWN_DUMPS "/%s" HM_DUMP_SUFFIX, task->name->text);
     int code = 0;
     if (access(copy, F_OK) != 0) {
         code =
-            check_file(task, hm_backup_copy_file(task->dump_path, copy), "copy its dump to", copy);
+            check_file(task, hm_dumps_copy_file(task->dump_path, copy), "copy its dump to", copy);
     }
     if (code == 0) {
-        code = check_file(task, hm_backup_replace_file(task->deferred_path, hm_buf_view(&count)),
+        code = check_file(task, hm_dumps_replace_file(task->deferred_path, hm_buf_view(&count)),
                           "write", task->deferred_path);
     }
     return code ? code : leave_dataset(task, "deferred");
@@ -381,9 +381,9 @@ static int load_task(struct task *task)
     task->dump_path =
         restore->is_single_dump
             ? restore->source
-            : hm_backup_path(&restore->arena, "%s/store/%s" HM_DUMP_SUFFIX, restore->source, name);
+            : hm_dumps_path(&restore->arena, "%s/store/%s" HM_DUMP_SUFFIX, restore->source, name);
     task->deferred_path =
-        hm_backup_path(&restore->arena, HM_BACKUP_DIRECTORY "/" HM_DEFERRED_PREFIX "%s", name);
+        hm_dumps_path(&restore->arena, HM_BACKUP_DIRECTORY "/" HM_DEFERRED_PREFIX "%s", name);
     struct stat about;
     if (stat(task->dump_path, &about) != 0) {
         return check_file(task, errno, "read", task->dump_path);
@@ -447,10 +447,10 @@ static int resolve_source(struct restore *restore)
     if (!absolute) {
         return hm_cli_error(cli, HM_IO, "cannot read %s: %s", argument, strerror(errno));
     }
-    restore->source = hm_backup_path(&restore->arena, "%s", absolute);
+    restore->source = hm_dumps_path(&restore->arena, "%s", absolute);
     free(absolute);
-    if (!is_file && access(hm_backup_path(&restore->arena, "%s/store", argument), F_OK) != 0 &&
-        access(hm_backup_path(&restore->arena, "%s/control.backup", argument), F_OK) != 0) {
+    if (!is_file && access(hm_dumps_path(&restore->arena, "%s/store", argument), F_OK) != 0 &&
+        access(hm_dumps_path(&restore->arena, "%s/control.backup", argument), F_OK) != 0) {
         return hm_cli_error(cli, HM_NOT_FOUND,
                             "%s is not a backup: name the directory that contains store/",
                             argument);
@@ -464,7 +464,7 @@ static int select_datasets(struct restore *restore)
     const char *named = hm_cli_arg(cli, 1);
     HM_LOCAL(hm_dataset_names, saved);
     if (!restore->is_single_dump) {
-        const char *dumps = hm_backup_path(&restore->arena, "%s/store", restore->source);
+        const char *dumps = hm_dumps_path(&restore->arena, "%s/store", restore->source);
         int error = hm_dataset_names_add_files(named ? &saved : &restore->datasets, dumps, "",
                                                HM_DUMP_SUFFIX);
         if (error != 0 && error != ENOENT && error != ENOTDIR) {
@@ -558,17 +558,17 @@ int hm_store_run_restore(struct hm_cli *cli)
     if (code != 0) {
         return code;
     }
-    int error = hm_backup_make_directory(OWN_DUMPS);
+    int error = hm_dumps_make_directory(OWN_DUMPS);
     if (error != 0) {
         return hm_cli_error(cli, HM_IO, "cannot create " OWN_DUMPS ": %s", strerror(error));
     }
     /* The daily backup holds the first lock, and `hivemind store backup` holds the second,
      * unless the directory is on NFS. */
-    HM_AUTO_CLOSE int backup_lock = hm_backup_lock(HM_BACKUP_DIRECTORY ".lock", O_WRONLY | O_CREAT);
-    HM_AUTO_CLOSE int dumps_lock = backup_lock < 0 ? -1 : hm_backup_lock(OWN_DUMPS, O_RDONLY);
+    HM_AUTO_CLOSE int backup_lock = hm_dumps_lock(HM_BACKUP_DIRECTORY ".lock", O_WRONLY | O_CREAT);
+    HM_AUTO_CLOSE int dumps_lock = backup_lock < 0 ? -1 : hm_dumps_lock(OWN_DUMPS, O_RDONLY);
     if (backup_lock < 0 || (dumps_lock < 0 && errno == EWOULDBLOCK)) {
         return hm_cli_error(cli, HM_BUSY, "cannot lock " HM_BACKUP_DIRECTORY ": %s",
-                            hm_backup_lock_failure(errno));
+                            hm_dumps_lock_failure(errno));
     }
     code = select_datasets(&restore);
     return code ? code : restore_datasets(&restore);

@@ -73,7 +73,7 @@ int hm_restore_progress_save(struct hm_restore_progress *progress)
     hm_buf_printf(&text, "%s %016" PRIx64 " %u\n", progress->hash, progress->dataset_id,
                   progress->replica_count);
     print_position(progress, &text);
-    int error = hm_backup_replace_file(hm_buf_text(&progress->path), hm_buf_view(&text));
+    int error = hm_dumps_replace_file(hm_buf_text(&progress->path), hm_buf_view(&text));
     if (error != 0) {
         return error;
     }
@@ -87,7 +87,7 @@ int hm_restore_progress_append(struct hm_restore_progress *progress)
 {
     HM_LOCAL(hm_buf, line);
     print_position(progress, &line);
-    return hm_backup_write(progress->fd, hm_buf_view(&line));
+    return hm_dumps_write(progress->fd, hm_buf_view(&line));
 }
 
 int hm_restore_progress_sync(const struct hm_restore_progress *progress)

@@ -156,7 +156,7 @@ static int back_up(struct hm_cli *cli, const char *datasets, unsigned row_count)
 
 static const char *locate(struct hm_cli *cli, const char *file)
 {
-    return hm_backup_path(&cli->arena, "%s/%s", cli->directory, file);
+    return hm_dumps_path(&cli->arena, "%s/%s", cli->directory, file);
 }
 
 /* Returns -1 if the file is not a valid dump. */
@@ -186,7 +186,7 @@ TEST(test_a_failed_dataset_keeps_every_previous_dump)
     assert_int_equal(back_up(&cli, "blog dropped ../path", 3), 0);
     assert_int_equal(count_lines(&cli, "path.gz"), -1);
     assert_int_equal(
-        hm_backup_copy_file(locate(&cli, "store/blog.gz"), locate(&cli, "store/broken.gz")), 0);
+        hm_dumps_copy_file(locate(&cli, "store/blog.gz"), locate(&cli, "store/broken.gz")), 0);
     set_age(&cli, "store/dropped.gz", 9);
     assert_int_equal(back_up(&cli, "broken shop", 4), 1);
     assert_int_equal(count_lines(&cli, "store/broken.gz"), 3);
