@@ -3,6 +3,7 @@
 #include "core/base/hash.h"
 #include "core/io/machine/generated_file.h"
 #include "core/io/os/text_file.h"
+#include "core/service/tags/files_tag.h"
 #include "ngx_hivemind/protocol/service_blocks.h"
 
 #include <glob.h>
@@ -12,7 +13,9 @@
 #include <unistd.h>
 
 /* Begins the line "#owner SERVICE OPTION SOCKET". Later releases must still read that line. */
-#define OWNER_MARK   "#owner"
+#define OWNER_MARK "#owner"
+/* Begins the line "#config FILE", which the blocks of release 3.0 lack. */
+#define CONFIG_MARK  "#config"
 #define PROBE_PREFIX "/.hivemind/block/"
 
 /* ---- reading ---- */
@@ -89,20 +92,23 @@ void hm_block_files_fini(struct hm_block_files *files)
 
 /* ---- writing ---- */
 
-/* The block listens on all addresses, so that it survives a change of the machine's address. */
-static void write_guard(const struct hm_block_request *request, struct hm_buf *out)
+static void write_owner(const struct hm_block_definition *block, const struct hm_block_owner *owner,
+                        struct hm_buf *out)
 {
-    HM_AUTO_FREE char *socket = realpath(request->node->socket, nullptr);
-    hm_buf_printf(out,
-                  OWNER_MARK " %s %s %s\n"
-                             "# To remove this file, run `hivemind withdraw %s %u`.\n"
-                             "server {\n"
-                             "    listen %u;\n",
-                  request->service.text, hm_block_get_template(request->kind)->option,
-                  socket && hm_utf8_is_plain(hm_bytes_of_text(socket)) ? socket : "",
-                  request->service.text, request->port, request->port);
+    hm_buf_printf(
+        out,
+        OWNER_MARK " %s %s %s\n" CONFIG_MARK " %s\n"
+                   "# This file is derived from an entry of `services` in that configuration.\n",
+        block->service.text, hm_block_get_template(block->kind)->option,
+        hm_utf8_is_plain(hm_bytes_of_text(owner->socket)) ? owner->socket : "", owner->config_file);
+}
+
+/* The block listens on all addresses, so that it survives a change of the machine's address. */
+static void write_guard(const struct hm_block_definition *block, struct hm_buf *out)
+{
+    hm_buf_printf(out, "server {\n    listen %u;\n", block->port);
     if (access("/proc/net/if_inet6", F_OK) == 0) {
-        hm_buf_printf(out, "    listen [::]:%u;\n", request->port);
+        hm_buf_printf(out, "    listen [::]:%u;\n", block->port);
     }
     hm_buf_append_text(out, "    server_name " HM_NGINX_GUARDED_NAME
                             ";  # special name: admits this machine and the nginx members\n"
@@ -117,24 +123,28 @@ static void write_guard(const struct hm_block_request *request, struct hm_buf *o
                             "    access_log off;\n");
 }
 
-bool hm_block_file_generate(const struct hm_block_request *request, struct hm_buf *text,
+void hm_block_file_generate(const struct hm_block_definition *block,
+                            const struct hm_block_owner *owner, struct hm_buf *text,
                             struct hm_buf *probe_path)
 {
-    HM_LOCAL(hm_buf, block);
+    HM_LOCAL(hm_buf, content);
     HM_LOCAL(hm_buf, readiness);
-    write_guard(request, &block);
-    if (!hm_block_get_template(request->kind)->write_directives(request, &block, &readiness)) {
-        return false;
-    }
-    /* Just after a reload, workers with the previous block still respond. */
-    hm_buf_printf(probe_path, PROBE_PREFIX "%08x", hm_crc32c(0, hm_buf_view(&block)));
-    hm_buf_printf(
-        &block,
-        "    # Shows `hivemind announce` that nginx has loaded this version of the file.\n"
-        "    location = %s { %s }\n"
-        "    location ^~ " PROBE_PREFIX " { return 404; }\n"
-        "}\n",
-        hm_buf_text(probe_path), hm_buf_text(&readiness));
-    hm_generated_file_seal("hivemind announce", hm_buf_view(&block), text);
-    return true;
+    write_owner(block, owner, &content);
+    write_guard(block, &content);
+    hm_block_get_template(block->kind)->write_directives(block, &content, &readiness);
+    hm_buf_printf(&content,
+                  "    # Shows the node that this port belongs to the service.\n"
+                  "    location = " HM_BLOCK_SERVICE_PATH "%s { %s return 204; }\n"
+                  "    location ^~ " HM_BLOCK_SERVICE_PATH " { return 404; }\n",
+                  block->service.text, hm_buf_text(&readiness));
+    /* Just after a reload, workers with the previous block still respond. Status 200 must come from
+     * nginx's content phase, so that the request also passes the guard. */
+    hm_buf_printf(probe_path, PROBE_PREFIX "%08x", hm_crc32c(0, hm_buf_view(&content)));
+    hm_buf_printf(&content,
+                  "    # Shows `hivemind reload` that nginx has loaded this version of the file.\n"
+                  "    location = %s { %s empty_gif; }\n"
+                  "    location ^~ " PROBE_PREFIX " { return 404; }\n"
+                  "}\n",
+                  hm_buf_text(probe_path), hm_buf_text(&readiness));
+    hm_generated_file_seal("hivemind reload", hm_buf_view(&content), text);
 }

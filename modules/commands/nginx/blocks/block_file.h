@@ -2,8 +2,15 @@
  * this name, so a port has at most one block. Any user can read the file. */
 #pragma once
 
+#include "core/plugin_host/command_line/cli.h"
 #include "modules/commands/nginx/blocks/block_kinds.h"
 #include "modules/lib/installed_software/nginx_install.h"
+
+/* The node to which a block belongs. A machine can run several nodes. */
+struct hm_block_owner {
+    const char *config_file; /* an absolute path without symbolic links and control characters */
+    const char *socket;      /* the control socket */
+};
 
 struct hm_block_file {
     char path[HM_NGINX_FILE_BYTES];
@@ -35,6 +42,7 @@ void hm_block_files_fini(struct hm_block_files *files);
 
 /* Appends the content of the block's file to `text`, and a URL path to `probe_path`. That path gets
  * status 200 if this block works, 503 if it does not, and 404 from a block with other directives.
- * Returns false after printing why there can be no block. */
-[[nodiscard]] bool hm_block_file_generate(const struct hm_block_request *request,
-                                          struct hm_buf *text, struct hm_buf *probe_path);
+ */
+void hm_block_file_generate(const struct hm_block_definition *block,
+                            const struct hm_block_owner *owner, struct hm_buf *text,
+                            struct hm_buf *probe_path);

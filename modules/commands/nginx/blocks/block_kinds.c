@@ -14,7 +14,8 @@ static const struct hm_block_template templates[] = {
                         .alternative = "Serve the directory with any file server, and announce "
                                        "its port without --files",
                         .write_directives = hm_files_block_write,
-                        .report_unready = hm_files_block_report_unready,
+                        .lacks_files = hm_files_block_lacks_files,
+                        .describe_unready = hm_files_block_describe_unready,
                         .print_warnings = hm_files_block_warn_of_links},
     [HM_BLOCK_RELAY] = {.option = "--to",
                         .value = "IP:PORT",

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "core/base/bytes.h"
+#include "core/service/block_definition.h"
 #include "core/wire/message.h"
-#include "modules/lib/client/block_hooks.h"
 
 struct hm_block_template {
     const char *option; /* of `announce`, such as "--files"; the block's file records it */
@@ -11,16 +11,20 @@ struct hm_block_template {
     const char *tag;    /* the kind's instances have a tag that begins with this text */
     /* A sentence, without a final period, for a machine that has no nginx node. */
     const char *alternative;
-    /* Appends the directives of the `server` block, and those of a location that decides whether
-     * the block works. That location must return status 200 from nginx's content phase, so that
-     * the request also passes the guard. Returns false after printing why there can be no block. */
-    bool (*write_directives)(const struct hm_block_request *request, struct hm_buf *server,
+    /* Appends the directives of the `server` block to `server`. Appends statements of the form
+     * `if (..) { return 503; }` to `readiness`, which end a request unless the block is ready. The
+     * result depends only on `block`, never on the files of the machine. */
+    void (*write_directives)(const struct hm_block_definition *block, struct hm_buf *server,
                              struct hm_buf *readiness);
-    /* Prints why that location has returned status 503 to the workers' `user`. May be nullptr if
-     * the location cannot fail. */
-    void (*report_unready)(const struct hm_block_request *request, const char *user);
+    /* Inspects the machine as root. Returns true, with a sentence without a final period in `why`,
+     * if a directory, file or socket that the block needs is missing. May be nullptr. */
+    bool (*lacks_files)(const struct hm_block_definition *block, struct hm_buf *why);
+    /* Appends such a sentence for a block that has all its files, but is not ready for the workers'
+     * `user`. May be nullptr if the block is always ready. */
+    void (*describe_unready)(const struct hm_block_definition *block, const char *user,
+                             struct hm_buf *why);
     /* Prints warnings about a working block. May be nullptr. */
-    void (*print_warnings)(const struct hm_block_request *request);
+    void (*print_warnings)(const struct hm_block_definition *block);
 };
 
 /* `kind` must not be HM_BLOCK_NONE. */

@@ -3,6 +3,7 @@
 #include "core/base/utf8.h"
 #include "core/conf/quoting.h"
 #include "core/plugin_host/command_line/cli.h"
+#include "core/service/tags/files_tag.h"
 #include "ngx_hivemind/protocol/service_blocks.h"
 
 #include <errno.h>
@@ -37,9 +38,9 @@ static void write_error_pages(const char *indent, bool falls_back, struct hm_buf
                   falls_back ? "= @application" : "@missing");
 }
 
-static void write_settings(const struct hm_block_request *request, struct hm_buf *out)
+static void write_settings(const struct hm_block_definition *block, struct hm_buf *out)
 {
-    hm_conf_put_between(out, HM_CONF_NGINX, "    root ", request->directory, ";\n");
+    hm_conf_put_between(out, HM_CONF_NGINX, "    root ", block->directory, ";\n");
     hm_buf_append_text(
         out, "    disable_symlinks on from=$document_root;\n"
              "    open_file_cache off;  # a switched link takes effect at once\n"
@@ -136,6 +137,22 @@ static void write_locations(bool is_spa, struct hm_buf *out)
              "    }\n");
 }
 
+void hm_files_block_write(const struct hm_block_definition *block, struct hm_buf *server,
+                          struct hm_buf *readiness)
+{
+    /* With `disable_symlinks`, these tests open the file, and so also test its permissions. The
+     * response is not index.html, which must have no second name. */
+    hm_buf_printf(readiness, "if (%s) { return 503; }",
+                  block->requires_index ? "!-f $document_root/index.html" : "!-d $document_root/.");
+    write_settings(block, server);
+    hm_buf_printf(server, "    location = " HM_BLOCK_READY_PATH " { %s empty_gif; }\n",
+                  hm_buf_text(readiness));
+    write_substitutions(block->is_spa, server);
+    write_locations(block->is_spa, server);
+}
+
+/* ---- reports ---- */
+
 static bool has_index(const char *directory)
 {
     HM_LOCAL(hm_buf, path);
@@ -144,52 +161,34 @@ static bool has_index(const char *directory)
     return lstat(hm_buf_text(&path), &about) == 0 && S_ISREG(about.st_mode);
 }
 
-static bool check_directory(const struct hm_block_request *request)
+bool hm_files_block_lacks_files(const struct hm_block_definition *block, struct hm_buf *why)
 {
     struct stat about;
-    int error = stat(request->directory, &about) == 0 ? 0 : errno;
+    int error = stat(block->directory, &about) == 0 ? 0 : errno;
     if (error || !S_ISDIR(about.st_mode)) {
-        hm_print_error("cannot serve %s: %s. Give --files a directory that exists on this machine",
-                       request->directory, strerror(error ? error : ENOTDIR));
-        return false;
+        hm_buf_printf(why, "cannot serve %s: %s. Name a directory that exists on this machine",
+                      block->directory, strerror(error ? error : ENOTDIR));
+        return true;
     }
-    if (request->is_spa && !has_index(request->directory)) {
-        hm_print_error("cannot serve %s with --spa: index.html is missing, or is not a regular "
-                       "file. Name the directory of the built application",
-                       request->directory);
-        return false;
+    if (block->requires_index && !has_index(block->directory)) {
+        hm_buf_printf(why,
+                      "cannot serve %s: index.html is missing, or is not a regular file. Name the "
+                      "directory of the built application",
+                      block->directory);
+        return true;
     }
-    return true;
+    return false;
 }
 
-bool hm_files_block_write(const struct hm_block_request *request, struct hm_buf *server,
-                          struct hm_buf *readiness)
+void hm_files_block_describe_unready(const struct hm_block_definition *block, const char *user,
+                                     struct hm_buf *why)
 {
-    if (!check_directory(request)) {
-        return false;
-    }
-    /* With `disable_symlinks`, these tests open the file, and so also test its permissions. The
-     * response is not index.html, which must have no second name. */
-    hm_buf_printf(readiness, "if (%s) { return 503; } empty_gif;",
-                  has_index(request->directory) ? "!-f $document_root/index.html"
-                                                : "!-d $document_root/.");
-    write_settings(request, server);
-    hm_buf_printf(server, "    location = " HM_BLOCK_READY_PATH " { %s }\n",
-                  hm_buf_text(readiness));
-    write_substitutions(request->is_spa, server);
-    write_locations(request->is_spa, server);
-    return true;
-}
-
-/* ---- reports ---- */
-
-void hm_files_block_report_unready(const struct hm_block_request *request, const char *user)
-{
-    hm_print_error("cannot serve %s: nginx cannot read %s. Give the user %s access to the files "
-                   "and to every parent directory, and check that no sandbox or AppArmor profile "
-                   "of nginx hides them",
-                   request->directory,
-                   has_index(request->directory) ? "its index.html" : "the directory", user);
+    hm_buf_printf(why,
+                  "cannot serve %s: nginx cannot read %s. Give the user %s access to the files "
+                  "and to every parent directory, and check that no sandbox or AppArmor profile "
+                  "of nginx hides them",
+                  block->directory, block->requires_index ? "its index.html" : "the directory",
+                  user);
 }
 
 static bool is_hidden(const FTSENT *entry)
@@ -197,10 +196,10 @@ static bool is_hidden(const FTSENT *entry)
     return entry->fts_level > FTS_ROOTLEVEL && hm_files_block_hides(strrchr(entry->fts_path, '/'));
 }
 
-void hm_files_block_warn_of_links(const struct hm_block_request *request)
+void hm_files_block_warn_of_links(const struct hm_block_definition *block)
 {
     HM_LOCAL(hm_buf, link);
-    char *const roots[] = {(char *)request->directory, nullptr};
+    char *const roots[] = {(char *)block->directory, nullptr};
     FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, nullptr);
     if (!tree) {
         return;
@@ -218,6 +217,6 @@ void hm_files_block_warn_of_links(const struct hm_block_request *request)
         hm_utf8_make_plain(link.data, link.size);
         hm_print_error("warning: %s is a symbolic link. nginx follows no link below %s; to serve "
                        "the target, replace the link with a copy",
-                       hm_buf_text(&link), request->directory);
+                       hm_buf_text(&link), block->directory);
     }
 }

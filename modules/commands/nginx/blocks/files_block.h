@@ -2,12 +2,15 @@
 #pragma once
 
 #include "core/base/bytes.h"
-#include "modules/lib/client/block_hooks.h"
+#include "core/service/block_definition.h"
 
-[[nodiscard]] bool hm_files_block_write(const struct hm_block_request *request,
-                                        struct hm_buf *server, struct hm_buf *readiness);
+void hm_files_block_write(const struct hm_block_definition *block, struct hm_buf *server,
+                          struct hm_buf *readiness);
 /* Returns true if the block serves nothing at or below `path`, which begins with a slash. */
 [[nodiscard]] bool hm_files_block_hides(const char *path);
-void hm_files_block_report_unready(const struct hm_block_request *request, const char *user);
+[[nodiscard]] bool hm_files_block_lacks_files(const struct hm_block_definition *block,
+                                              struct hm_buf *why);
+void hm_files_block_describe_unready(const struct hm_block_definition *block, const char *user,
+                                     struct hm_buf *why);
 /* Names the first symbolic link below the directory, because nginx does not follow such links. */
-void hm_files_block_warn_of_links(const struct hm_block_request *request);
+void hm_files_block_warn_of_links(const struct hm_block_definition *block);

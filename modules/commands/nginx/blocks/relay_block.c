@@ -2,7 +2,6 @@
 
 #include "core/io/machine/port_owner.h"
 #include "core/plugin_host/command_line/cli.h"
-#include "modules/lib/installer/nginx_listeners.h"
 #include "ngx_hivemind/protocol/service_blocks.h"
 
 /* Each directive replaces a default of nginx, or a value that the block could inherit from `http`.
@@ -56,29 +55,13 @@ static const char header_settings[] =
     "    gzip off;\n"
     "    ssi off;\n";
 
-/* A relay to nginx would make every client look local there, or would form a loop. */
-static bool check_target(const struct hm_block_request *request)
+void hm_relay_block_write(const struct hm_block_definition *block, struct hm_buf *server,
+                          struct hm_buf *)
 {
-    struct hm_nginx_install nginx;
-    if (hm_nginx_find(&nginx) && hm_setup_nginx_listens_on(&nginx, &request->target)) {
-        hm_print_error("cannot relay to %s: nginx itself listens there. Give --to the address of "
-                       "the application",
-                       HM_ADDR_TEXT(&request->target));
-        return false;
-    }
-    return true;
-}
-
-bool hm_relay_block_write(const struct hm_block_request *request, struct hm_buf *server,
-                          struct hm_buf *readiness)
-{
-    if (!check_target(request)) {
-        return false;
-    }
     hm_buf_printf(server,
                   "    server_name " HM_NGINX_RELAY_NAME_PREFIX
                   "%s;  # special name: this nginx connects to the target directly\n",
-                  request->service.text);
+                  block->service.text);
     hm_buf_append_text(server, transport_settings);
     hm_buf_append_text(server, header_settings);
     hm_buf_printf(server,
@@ -86,20 +69,18 @@ bool hm_relay_block_write(const struct hm_block_request *request, struct hm_buf 
                   "    # A closed connection lets the proxy retry at another instance.\n"
                   "    error_page 502 504 = @close;\n"
                   "    location @close { return 444; }\n",
-                  HM_ADDR_TEXT(&request->target));
-    hm_buf_append_text(readiness, "empty_gif;");
-    return true;
+                  HM_ADDR_TEXT(&block->target));
 }
 
-void hm_relay_block_warn_of_open_target(const struct hm_block_request *request)
+void hm_relay_block_warn_of_open_target(const struct hm_block_definition *block)
 {
     struct hm_port_owner owners[HM_PORT_OWNERS_MAX];
-    size_t count = hm_port_owners(request->target.port, owners, HM_COUNT(owners));
+    size_t count = hm_port_owners(block->target.port, owners, HM_COUNT(owners));
     const struct hm_port_owner *open =
         HM_FIND(owners, count, owner, owner->tcp && hm_addr_is_wildcard(&owner->addr));
     if (open) {
         hm_print_error("warning: the application listens on %s, so clients can bypass the "
                        "allowlists and logins of nginx. Let it listen only on %s",
-                       HM_ADDR_TEXT(&open->addr), HM_ADDR_TEXT(&request->target));
+                       HM_ADDR_TEXT(&open->addr), HM_ADDR_TEXT(&block->target));
     }
 }
