@@ -30,7 +30,7 @@ LIB = "modules/lib"
 OUTPUT = [PLUGIN_HOST + "/output", LIB + "/output", LIB + "/instance_changes"]
 BELOW_OUTPUT = FOUNDATION + ["core/state", "core/conf", ABI]
 # What every command may include.
-CLI = BELOW_PLUGIN_HOST + [PLUGIN_HOST] + OUTPUT + [LIB + "/" + f for f in ("client", "problems", "probes")]
+CLI = BELOW_PLUGIN_HOST + [PLUGIN_HOST] + OUTPUT + [LIB + "/" + f for f in ("definitions", "client", "problems", "probes")]
 # The commands that the program links instead of loading them, lowest layer first.
 LINKED_COMMANDS = ["modules/commands/" + f for f in ("services", "events", "logs", "authorization", "node")]
 SITE_FILE = "modules/sites/site_file"
@@ -106,7 +106,8 @@ LAYERS: dict[str, list[str]] = {
     "modules": FOUNDATION + [ABI, "core/private_api", "core/name_registry", "core/conf", IO[0]],
     LIB + "/output": BELOW_OUTPUT + OUTPUT[:1],
     LIB + "/instance_changes": BELOW_OUTPUT + OUTPUT[:2],
-    LIB + "/client": BELOW_PLUGIN_HOST + [PLUGIN_HOST] + OUTPUT,
+    LIB + "/definitions": FOUNDATION + [ABI, "core/conf"],
+    LIB + "/client": BELOW_PLUGIN_HOST + [PLUGIN_HOST, LIB + "/definitions"] + OUTPUT,
     LIB + "/problems": BELOW_PLUGIN_HOST + [PLUGIN_HOST] + OUTPUT,
     LIB + "/probes": FOUNDATION + [ABI, "core/io"],
     LIB: ADMIN,  # its other subfolders form one layer
@@ -114,7 +115,7 @@ LAYERS: dict[str, list[str]] = {
     "modules/sites": CLI + ["ngx_hivemind/protocol"],
     **{layer: CLI + LINKED_COMMANDS[:i] for i, layer in enumerate(LINKED_COMMANDS)},
     "modules/roles/control": CLI + ["modules/commands/services/commands.h", "modules/modules.h", "modules/sites"],
-    "modules/roles/host": FOUNDATION + [ABI, "core/private_api", "core/conf", IO[0], "modules/modules.h", MODULE_LOADER,
+    "modules/roles/host": FOUNDATION + [ABI, "core/private_api", "core/conf", IO[0], "modules/modules.h", MODULE_LOADER, LIB + "/definitions",
                                         "core/io/os/interface_addresses.h", "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],
     "modules/roles/host/health_checks/run_checks.c": CLI + ["modules/roles/host/health_checks/check_run.h"],
     "modules/roles/http/server": HTTP_ROLE_BELOW,

@@ -4,6 +4,7 @@
 #include "core/service/site_selection.h"
 #include "core/service/site_settings.h"
 #include "core/service/tags/check_tag.h"
+#include "core/service/tags/files_tag.h"
 #include "core/service/tags/lost_check.h"
 #include "core/service/tags/relay_tag.h"
 #include "core/service/tags/tags.h"
@@ -123,7 +124,7 @@ static size_t count_checks(const struct hm_announce *announce)
     char tag[HM_TAG_BYTES_MAX + 1];
     size_t count = 0;
     for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag);) {
-        count += hm_check_tag_has_prefix(tag);
+        count += hm_check_tag_has_prefix(tag) && strcmp(tag, HM_CHECK_TAG HM_BLOCK_READY_PATH) != 0;
     }
     return count;
 }
@@ -166,7 +167,9 @@ static void list_dropped_options(const struct hm_announce *previous, const struc
         }
         bool is_site_rule = hm_tag_required_traits(hm_bytes_of_text(text)) ||
                             strcmp(text, HM_ALLOW_TAG HM_ALLOW_ANY) == 0;
-        if (!is_site_rule && !hm_lost_check_is_marker(text) && !specifies_setting(next, text)) {
+        bool is_implied =
+            hm_lost_check_is_marker(text) || strcmp(text, HM_CHECK_TAG HM_BLOCK_READY_PATH) == 0;
+        if (!is_site_rule && !is_implied && !specifies_setting(next, text)) {
             add_tag_option(list, text);
         }
     }

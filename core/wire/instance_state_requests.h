@@ -11,3 +11,11 @@ constexpr uint32_t HM_NAMED_DRAINS_REQUEST = 4;
 /* The body is the name of a service. Returns its instances that no request can withdraw or replace,
  * because the configuration or a container defines them. */
 constexpr uint32_t HM_FIXED_INSTANCES_REQUEST = 5;
+
+/* The following requests are for `hivemind reload`, since release 3.1. */
+
+/* Returns the ports of the instances, in the format of hm_host_ports_encode. */
+constexpr uint32_t HM_HOST_PORTS_REQUEST = 6;
+/* The body is a timeout in decimal milliseconds. The reply is the change_report of the host's
+ * current services, or HM_BUSY while the host delays their publication. */
+constexpr uint32_t HM_PUBLICATION_REQUEST = 7;

@@ -1,4 +1,5 @@
 # The libraries that the modules and the commands share, lowest layer first. hooks/ has only a header.
+subdir('definitions')
 subdir('output')
 subdir('instance_changes')
 subdir('client')

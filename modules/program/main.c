@@ -20,12 +20,31 @@
 
 /* Modules add more commands (module_commands.c). */
 static const struct hm_command *const commands[] = {
-    &hm_command_token,        &hm_command_allow,    &hm_command_revoke,     &hm_command_run,
-    &hm_command_check_config, &hm_command_status,   &hm_command_members,    &hm_command_nodes,
-    &hm_command_services,     &hm_command_events,   &hm_command_emit,       &hm_command_announce,
-    &hm_command_withdraw,     &hm_command_register, &hm_command_deregister, &hm_command_drain,
-    &hm_command_undrain,      &hm_command_log,      &hm_command_metrics,    &hm_command_version,
-    &hm_command_schema,       &hm_command_protocol, &hm_command_complete,   NULL,
+    &hm_command_token,
+    &hm_command_allow,
+    &hm_command_revoke,
+    &hm_command_run,
+    &hm_command_reload,
+    &hm_command_check_config,
+    &hm_command_status,
+    &hm_command_members,
+    &hm_command_nodes,
+    &hm_command_services,
+    &hm_command_events,
+    &hm_command_emit,
+    &hm_command_announce,
+    &hm_command_withdraw,
+    &hm_command_register,
+    &hm_command_deregister,
+    &hm_command_drain,
+    &hm_command_undrain,
+    &hm_command_log,
+    &hm_command_metrics,
+    &hm_command_version,
+    &hm_command_schema,
+    &hm_command_protocol,
+    &hm_command_complete,
+    NULL,
 };
 
 #define NAMES(...) ((const char *const[]){__VA_ARGS__, NULL})
@@ -34,8 +53,8 @@ static const struct hm_command *const commands[] = {
  * modules that are always built, so a plugin needs no way to choose a section. */
 static const struct hm_help_section sections[] = {
     {"Set up a cluster", NAMES("init", "join", "token")},
-    {"Publish services", NAMES("announce", "withdraw", "site", "password", "https", "dns", "split",
-                               "pause", "resume", "drain", "undrain")},
+    {"Publish services", NAMES("announce", "withdraw", "reload", "site", "password", "https", "dns",
+                               "split", "pause", "resume", "drain", "undrain")},
     {"Inspect", NAMES("status", "doctor", "services", "members", "traffic", "events", "metrics")},
     {"Maintain", NAMES("role", "upgrade", "backup", "restore", "control", "leave", "forget")},
     {"Control access", NAMES("allow", "revoke", "keygen", "rotate-keys")},

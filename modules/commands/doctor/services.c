@@ -262,7 +262,8 @@ static bool is_check_disabled(const struct hm_doctor *doctor,
 {
     const struct hm_conf_node *item = find_item(doctor, instance);
     if (item) {
-        return hm_conf_is_set(item, "check") && hm_conf_flag(hm_conf_get(item, "check"), "none");
+        const struct hm_conf_node *check = hm_conf_first(item, "check");
+        return check && hm_conf_flag(check, "none");
     }
     return HM_FIND(instance->tags, instance->tags_count, tag,
                    hm_name_is(&tag->name, HM_CHECK_TAG "none"));

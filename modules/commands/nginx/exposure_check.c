@@ -2,11 +2,11 @@
  * connecting directly to a backend on this machine. */
 #include "core/sites/site_declaration.h"
 #include "modules/commands/nginx/admin.h"
-#include "modules/commands/nginx/blocks/block_kinds.h"
 
 #include "core/conf/networks.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/service/site_selection.h"
+#include "core/service/tags/files_tag.h"
 #include "core/service/tags/relay_tag.h"
 #include "modules/commands/nginx/site_reader.h"
 #include "ngx_hivemind/protocol/requests.h"
@@ -192,8 +192,7 @@ void hm_check_exposed_backends(struct hm_doctor *doctor)
     add_declared_sites(doctor, services, certificates);
     HM_EACH(own.instances_reply.instances, own.instances_reply.instances_count, instance) {
         const char *protection = hm_json_text_at(services, hm_name_lower(&instance->service).text);
-        bool is_directory =
-            hm_block_kind_of_tags(instance->tags, instance->tags_count) == HM_BLOCK_FILES;
+        bool is_directory = hm_tags_have_files(instance->tags, instance->tags_count);
         if (!*protection || is_directory || !hm_name_is(&instance->host, host) ||
             !hm_route_is_own(&instance->addr)) {
             continue;

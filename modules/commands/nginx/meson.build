@@ -2,11 +2,13 @@
 module = {
   'sources': files(
     'admin.c',
-    'blocks/block_changes.c',
+    'blocks/block_activation.c',
     'blocks/block_check.c',
+    'blocks/block_conflicts.c',
     'blocks/block_file.c',
     'blocks/block_kinds.c',
     'blocks/block_port.c',
+    'blocks/block_sync.c',
     'blocks/directory_overlaps.c',
     'blocks/files_block.c',
     'blocks/relay_block.c',
@@ -29,7 +31,7 @@ module = {
     'site_reader.c',
     'worker_usage.c',
   ),
-  'dependencies': [diagnosis, installer, machine_inspection, jansson, sodium],
+  'dependencies': [definitions, diagnosis, installer, machine_inspection, jansson, sodium],
   'runs_in_node': false,
   'exports': ['admin', 'block_hooks', 'commands', 'control_hooks', 'http_routes'],
 }

@@ -7,6 +7,7 @@
 #include "core/node/control/restore.h"
 #include "core/plugin_host/command_line/cli.h"
 #include "modules/commands/nginx/admin.h"
+#include "modules/lib/client/reload_lock.h"
 #include "modules/lib/installed_software/nginx_includes.h"
 #include "modules/lib/installed_software/process_age.h"
 #include "modules/lib/installer/nginx_generator.h"
@@ -487,5 +488,7 @@ int hm_setup_step_nginx(struct hm_setup_steps *steps)
     if (!is_port_free(plan) || !has_includes(plan)) {
         return EXIT_FAILED;
     }
-    return configure_nginx(steps);
+    /* The start of the node derives its blocks meanwhile, which would load half of the files. */
+    HM_AUTO_CLOSE int lock = hm_reload_lock_take();
+    return lock < 0 ? EXIT_FAILED : configure_nginx(steps);
 }

@@ -10,6 +10,7 @@
 #include "core/plugin_host/loading/node_paths.h"
 #include "core/plugin_host/loading/settings_reader.h"
 #include "modules/commands/node/commands.h"
+#include "modules/lib/client/restart_advice.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -22,8 +23,6 @@
 #include <unistd.h>
 
 #define ANSWER_MS 5000
-/* modules/commands/setup/role.sh searches for this text. */
-#define PHRASE_NEEDS_RESTART "require a restart"
 
 /* Lets the modules check their sections, by creating a node that is never started. */
 static bool modules_accept(const char *file, const struct hm_settings *settings,
@@ -233,25 +232,6 @@ enum hm_status hm_query_restarts(const char *socket, const char *file, struct hm
     return (enum hm_status)reply.answer.status;
 }
 
-/* Prints the command that restarts the node, if the file's path determines its systemd unit. */
-static void print_restart(const char *path)
-{
-    static const char directory[] = HM_SETUP_DIRECTORY "/";
-    size_t size = strlen(path);
-    if (strcmp(path, HM_SETUP_FILE) == 0) {
-        fputs(". Run:\n"
-              "  systemctl restart hivemind",
-              stderr);
-    } else if (strncmp(path, directory, strlen(directory)) == 0 && size > strlen(".yaml") &&
-               strcmp(path + size - strlen(".yaml"), ".yaml") == 0) {
-        fprintf(stderr,
-                ". Run:\n"
-                "  systemctl restart hivemind@%.*s",
-                (int)(size - strlen(directory) - strlen(".yaml")), path + strlen(directory));
-    }
-    fputc('\n', stderr);
-}
-
 /* Prints the changes that require a restart, and returns the exit code. Falls back to querying all
  * local nodes, because the file may have changed the node's name. */
 static int print_restarts(const char *file, const struct hm_settings *settings, bool is_reload)
@@ -275,16 +255,14 @@ static int print_restarts(const char *file, const struct hm_settings *settings, 
     }
     bool needs_restart = status == HM_OK && keys.size > 0;
     if (needs_restart) {
-        fprintf(stderr, "%s: these changes " PHRASE_NEEDS_RESTART " of the node: %s", file,
-                hm_buf_text(&keys));
-        print_restart(path);
+        hm_print_restart_keys(file, hm_buf_text(&keys));
     }
     return needs_restart && is_reload ? EXIT_FAILED : EXIT_OK;
 }
 
 /* ---- the command ---- */
 
-enum { KEY_MODULES = 0x400, KEY_RELOAD };
+enum { KEY_MODULES = 0x400, KEY_RELOAD, KEY_BEFORE_RELOAD };
 
 static const struct argp_option options[] = {
     {"modules", KEY_MODULES, NULL, 0,
@@ -292,7 +270,9 @@ static const struct argp_option options[] = {
      "`modules`, and DNS filters. This runs their code"},
     {"reload", KEY_RELOAD, "PID", 0,
      "If FILE is valid, reload the node with this process ID. Fails if a change requires a "
-     "restart"},
+     "restart. Unlike `hivemind reload`, this writes no nginx block"},
+    {"before-reload", KEY_BEFORE_RELOAD, NULL, OPTION_HIDDEN,
+     "Only warn of errors that affect no reload, and do not query the node (used by the unit)"},
     {0},
 };
 
@@ -340,14 +320,15 @@ static int run_check_config(struct hm_invocation *invocation)
                                    !hm_invocation_option(invocation, KEY_MODULES)};
     HM_LOCAL(hm_settings, settings);
     HM_LOCAL(hm_buf, error);
+    const bool precedes_reload = hm_invocation_option(invocation, KEY_BEFORE_RELOAD) != NULL;
     if (hm_settings_read(file, &loader, &settings, &error) == HM_OK &&
         modules_accept(file, &settings, &error) && can_read_secrets(file, &settings, &error) &&
         keeps_name(file, &settings, &error) &&
-        can_start(file, &settings, own->reload != 0, &error)) {
+        can_start(file, &settings, own->reload != 0 || precedes_reload, &error)) {
         printf("%s: ok\n", file);
         warn_unloaded_plugins(&settings);
         warn_ignored_paths(file, &loader);
-        return compare_with_node(file, &settings, own->reload);
+        return precedes_reload ? EXIT_OK : compare_with_node(file, &settings, own->reload);
     }
     fwrite(error.data, 1, error.size, stderr);
     notify_systemd(&error);

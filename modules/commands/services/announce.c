@@ -1,6 +1,5 @@
 /* `hivemind announce`: announces a service of this host, and waits until DNS and nginx serve it. */
 #include "core/base/words.h"
-#include "core/conf/quoting.h"
 #include "core/io/machine/http_probe.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/service/availability.h"
@@ -63,6 +62,8 @@ static const struct argp_option options[] = {
     HM_OPTION_TO,
     HM_OPTION_FILES,
     HM_OPTION_SPA,
+    HM_OPTION_PHP,
+    HM_OPTION_HIDE,
     {"internal", KEY_INTERNAL, 0, 0,
      "Serve the virtual hosts only while the site file gives them an IP allowlist"},
     {"sticky", KEY_STICKY, "COOKIE", OPTION_ARG_OPTIONAL,
@@ -167,14 +168,6 @@ static void add_check(struct arguments *own, const char *text, struct argp_state
     add_tag(own, "--check", hm_buf_text(&tag), state);
 }
 
-static void put_item(struct hm_buf *out, const char *before, struct hm_bytes value)
-{
-    char text[HM_TAG_BYTES_MAX + 1];
-    snprintf(text, sizeof text, "%.*s", HM_TEXT(value));
-    hm_buf_append_text(out, before);
-    hm_conf_put_value(HM_CONF_YAML, text, out);
-}
-
 /* Appends one shell command that succeeds if all check commands succeed. */
 static void join_commands(const struct arguments *own, struct hm_buf *out)
 {
@@ -186,57 +179,6 @@ static void join_commands(const struct arguments *own, struct hm_buf *out)
         hm_buf_append_text(out, i ? " && /bin/sh -c " : "/bin/sh -c ");
         hm_text_put_word(out, own->commands[i]);
     }
-}
-
-/* Appends the service as YAML configuration. */
-static void put_service(const struct arguments *own, struct hm_buf *out)
-{
-    const struct hm_announce *announce = &own->announce;
-    size_t tags = 0;
-    put_item(out, "services:\n  - name: ", hm_name_bytes(&announce->service));
-    hm_buf_printf(out, "\n    port: %u", announce->port);
-    if (announce->weight) {
-        hm_buf_printf(out, "\n    weight: %u", announce->weight / HM_SHOW_WEIGHT_UNIT);
-    }
-    char tag[HM_TAG_BYTES_MAX + 1];
-    for (uint32_t at = 0; hm_tags_next(own->tags, announce->tags_count, &at, tag);) {
-        hm_buf_append_text(out, tags++ ? "" : "\n    tags:");
-        put_item(out, "\n      - ", hm_bytes_of_text(tag));
-    }
-    for (uint32_t i = 0; i < announce->vhosts_count; i++) {
-        put_item(out, i ? "\n      - " : "\n    vhosts:\n      - ", own->vhosts[i].name);
-    }
-    hm_buf_append_text(out, "\n    check:\n      command: ");
-    HM_LOCAL(hm_buf, command);
-    join_commands(own, &command);
-    hm_conf_put_value(HM_CONF_YAML, hm_buf_text(&command), out);
-}
-
-/* Adds a service with a check command to the configuration. Commands are accepted only from the
- * configuration, which only root can write, so that access to the node or its socket does not
- * allow running commands. For other users, prints the lines to add. */
-static int declare_service(const struct hm_invocation *invocation)
-{
-    const struct arguments *own = invocation->own;
-    const struct hm_name *service = &own->announce.service;
-    HM_LOCAL(hm_buf, lines);
-    put_service(own, &lines);
-    if (hm_may_declare_service(invocation)) {
-        return hm_declare_service(service, own->announce.port, &lines);
-    }
-    if (own->block.request.kind == HM_BLOCK_RELAY) { /* the lines would not create the relay */
-        hm_print_error("cannot use --check '%s' with --to: a check command requires a node that "
-                       "runs as the systemd unit hivemind. Use /PATH or tcp instead",
-                       own->commands[0]);
-        return EXIT_USAGE;
-    }
-    hm_print_error(
-        "cannot use --check '%s': it is not /PATH, https/PATH, tcp, grpc or none, and only root "
-        "can add a check command, on a node that runs as the systemd unit hivemind. Add "
-        "these lines to the node's configuration and reload the node:\n"
-        "%s",
-        own->commands[0], hm_buf_text(&lines));
-    return EXIT_USAGE;
 }
 
 static void parse_option(struct hm_invocation *invocation, int key, char *text,
@@ -270,6 +212,9 @@ static void parse_option(struct hm_invocation *invocation, int key, char *text,
         break;
     case KEY_CHECK:
         add_check(own, text, state);
+        break;
+    case HM_KEY_HIDE:
+        hm_block_options_add_hidden(&own->block, text, state);
         break;
     case KEY_ADDRESS:
         hm_buf_printf(&tag, HM_ADDRESS_TAG "%.50s", text);
@@ -313,7 +258,8 @@ static void check_announce(struct hm_invocation *invocation, struct argp_state *
     own->announce.vhosts = own->vhosts;
     own->announce.timeout_ms = invocation->options.timeout_ms;
     hm_block_options_read(invocation, state, &own->announce, &own->block);
-    if (own->block.request.kind != HM_BLOCK_NONE && hm_invocation_option(invocation, KEY_LABEL)) {
+    if (own->block.definition.kind != HM_BLOCK_NONE &&
+        hm_invocation_option(invocation, KEY_LABEL)) {
         argp_error(state, "a container label cannot configure nginx. Run `hivemind announce` with "
                           "these options as root");
     }
@@ -384,8 +330,8 @@ static void hint_at_site(struct hm_invocation *invocation, struct hm_announce_li
     }
 }
 
-/* Warns of the settings that a service with a check command has dropped. The node cannot report
- * those settings, because the service is replaced by a reload of the configuration. */
+/* Warns of the settings that a service with a block or a check command has dropped. The node cannot
+ * report those settings, because the service is replaced by a reload of the configuration. */
 static void warn_dropped_by_reload(const struct hm_instance_view *before,
                                    const struct hm_announce *now, bool are_sites_declared)
 {
@@ -580,39 +526,81 @@ static int send_announcement(struct hm_invocation *invocation, const struct hm_m
     return hm_change_send(invocation, &marked, reply);
 }
 
+static bool needs_declaration(const struct arguments *own)
+{
+    return own->command_count > 0 || own->block.definition.kind != HM_BLOCK_NONE;
+}
+
+/* Returns EXIT_OK if the node has responded to `request`, which this function completes. */
+static int declare_instance(struct hm_invocation *invocation, bool are_sites_declared,
+                            struct hm_message *request, struct hm_message *reply)
+{
+    const struct arguments *own = invocation->own;
+    HM_LOCAL(hm_buf, command);
+    join_commands(own, &command);
+    const struct hm_declared_service service = {&own->announce, &own->block.definition,
+                                                command.size ? hm_buf_text(&command) : nullptr};
+    HM_LOCAL(hm_declaration, declaration);
+    int code = hm_declaration_write(&declaration, &invocation->client, &service);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    if (own->takes_over) {
+        code = take_over_vhosts(invocation, &own->announce);
+    }
+    if (code == EXIT_OK) {
+        code = hm_declaration_activate(&declaration);
+    }
+    if (code == EXIT_OK) {
+        hm_config_reload_release_blocks(&declaration.reload);
+        code = hm_config_reload_report(&declaration.reload, &own->announce.service);
+    }
+    if (code == EXIT_OK) {
+        request->announce.weight = 0; /* the configuration file sets the weight and the tags */
+        request->announce.tags_count = 0;
+        code = send_announcement(invocation, request, are_sites_declared, reply);
+    }
+    if (code == EXIT_OK && !hm_change_is_applied(reply)) { /* the undo invalidates the reply */
+        code = hm_change_print(invocation, request, reply, nullptr, own->announce.service.text, "");
+    }
+    if (code != EXIT_OK) {
+        hm_declaration_undo(&declaration);
+    }
+    return code;
+}
+
 /* Returns EXIT_OK if the node has responded to `request`, which this function completes. */
 static int submit_instance(struct hm_invocation *invocation, const struct hm_instance_view *before,
                            bool is_replacement, struct hm_message *request,
                            struct hm_message *reply)
 {
     const struct arguments *own = invocation->own;
-    int code = own->takes_over ? take_over_vhosts(invocation, &own->announce) : EXIT_OK;
-    if (code != EXIT_OK) {
-        return code;
-    }
     bool are_sites_declared =
         is_replacement && hm_sites_are_declared(&invocation->client, before, &own->announce);
-    if (own->command_count) {
-        code = declare_service(invocation);
-        if (code != EXIT_OK) {
-            return code;
-        }
-        if (before) {
+    if (needs_declaration(own)) {
+        int code = declare_instance(invocation, are_sites_declared, request, reply);
+        if (code == EXIT_OK && is_replacement) {
             warn_dropped_by_reload(before, &own->announce, are_sites_declared);
         }
-        request->announce.weight = 0; /* the configuration file sets the weight and the tags */
-        request->announce.tags_count = 0;
+        return code;
     }
-    return send_announcement(invocation, request, are_sites_declared, reply);
+    int code = own->takes_over ? take_over_vhosts(invocation, &own->announce) : EXIT_OK;
+    return code == EXIT_OK ? send_announcement(invocation, request, are_sites_declared, reply)
+                           : code;
 }
 
-/* Returns true if the announcement needs a guarded block, or could take the port of such a block.
- */
-static bool concerns_block(const struct arguments *own, bool is_repeated)
+/* Returns false, after printing an error, if the port has a block that the announcement must not
+ * take over. */
+static bool check_block_port(const struct hm_invocation *invocation, bool is_repeated)
 {
+    const struct arguments *own = invocation->own;
     struct hm_addr address = hm_tags_address(own->tags, own->announce.tags_count);
     bool is_local = hm_addr_is_none(&address) || hm_route_is_own(&address);
-    return own->block.request.kind != HM_BLOCK_NONE || (is_local && !is_repeated);
+    if (own->block.definition.kind == HM_BLOCK_NONE && (!is_local || is_repeated)) {
+        return true;
+    }
+    const struct hm_block_hooks *hooks = hm_find_block_hooks();
+    return !hooks || hooks->check_port(&invocation->client.control, &own->block.definition);
 }
 
 static int announce_instance(struct hm_invocation *invocation)
@@ -626,17 +614,12 @@ static int announce_instance(struct hm_invocation *invocation)
     /* Renewing a TTL must stay cheap. */
     bool is_replacement = before && !is_renewal(&own->announce, before);
     struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
-    if (hm_change_is_refused(invocation, &effect, &request, own->command_count > 0)) {
-        return EXIT_FAILED;
-    }
-    struct hm_block_change *block = nullptr;
-    if (concerns_block(own, before && !is_replacement) &&
-        !hm_block_begin_change(&invocation->client, &own->block.request, &block)) {
+    if (hm_change_is_refused(invocation, &effect, &request, needs_declaration(own)) ||
+        !check_block_port(invocation, before && !is_replacement)) {
         return EXIT_FAILED;
     }
     struct hm_message reply;
     int code = submit_instance(invocation, before, is_replacement, &request, &reply);
-    hm_block_end_change(block, code == EXIT_OK && hm_change_is_applied(&reply));
     if (code != EXIT_OK) {
         return code;
     }
@@ -660,7 +643,9 @@ static int announce_instance(struct hm_invocation *invocation)
 
 static int run_announce(struct hm_invocation *invocation)
 {
-    const struct arguments *own = invocation->own;
+    struct arguments *own = invocation->own;
+    HM_LOCAL(hm_arena, block_memory);
+    block_memory = own->block.arena;
     if (hm_invocation_option(invocation, KEY_LABEL)) {
         return write_label(own);
     }
@@ -686,7 +671,9 @@ const struct hm_command hm_command_announce = {
     .help = "announce a service on this machine",
     .doc = "Announce the service NAME on PORT of this machine, and wait for its first health check "
            "and until all DNS and nginx nodes have the change. This replaces an earlier "
-           "announcement with the same NAME and PORT, including all its settings.\vThe exit code "
+           "announcement with the same NAME and PORT, including all its settings. With --files, "
+           "--to or a check command, it writes the service to conf.d/announced-NAME-PORT.yaml, and "
+           "applies the configuration as `hivemind reload` does.\vThe exit code "
            "is 0 if the announcement is committed. If the instance is not healthy, or some nodes "
            "do not serve it within the timeout, the command prints a warning and still succeeds, "
            "unless you use --wait-healthy. The exit code is 1 if a virtual host is rejected, if a "

@@ -5,6 +5,7 @@
 
 extern const struct hm_command hm_command_announce;
 extern const struct hm_command hm_command_withdraw;
+extern const struct hm_command hm_command_reload;
 extern const struct hm_command hm_command_drain;
 extern const struct hm_command hm_command_undrain;
 extern const struct hm_command hm_command_services;
@@ -20,5 +21,6 @@ extern const struct hm_command hm_command_nodes;
  * request in invocation->own, which is a struct hm_message. */
 void hm_operation_read_parameters(struct hm_invocation *invocation, struct argp_state *state);
 
-/* The `run` function of `hivemind services`. */
+/* The `run` functions of `hivemind services` and `hivemind withdraw`. */
+int hm_run_withdraw(struct hm_invocation *invocation);
 int hm_run_services(struct hm_invocation *invocation);

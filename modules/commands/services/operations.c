@@ -1,9 +1,7 @@
 /* The commands of modules/lib/output/operations.def, which are also routes of the HTTP
  * API. */
 #include "core/plugin_host/output/request_builder.h"
-#include "modules/commands/services/block_options.h"
 #include "modules/commands/services/commands.h"
-#include "modules/commands/services/declared_services.h"
 #include "modules/commands/services/drain_wait.h"
 #include "modules/commands/services/health_wait.h"
 #include "modules/commands/services/propagation_output.h"
@@ -161,65 +159,6 @@ static int run_undrain(struct hm_invocation *invocation)
                                     " undrained,");
     hm_named_drains_print(&remaining);
     return code;
-}
-
-/* With `has_blocks`, a service without an instance is no error. */
-static int withdraw_instances(struct hm_invocation *invocation, bool has_blocks)
-{
-    struct hm_message *request = invocation->own;
-    struct hm_change_instance *requested = &request->change_instance;
-    int code = EXIT_OK;
-    requested->timeout_ms = invocation->options.timeout_ms;
-    HM_LOCAL(hm_change_effect, effect);
-    hm_change_effect_begin(&effect, &invocation->client, &requested->service);
-    bool has_file = hm_addr_is_none(&requested->address) &&
-                    hm_has_service_file(&requested->service, requested->port);
-    if (hm_change_is_refused(invocation, &effect, request, has_file)) {
-        return EXIT_FAILED;
-    }
-    bool is_undeclared =
-        has_file && hm_undeclare_service(invocation, &requested->service, requested->port, &code);
-    if (!is_undeclared && !has_blocks) {
-        return hm_change_request(invocation, request, &effect, requested->service.text,
-                                 " withdrawn,");
-    }
-    invocation->client.silent_status = HM_NOT_FOUND; /* the service may have no other instance */
-    if (code == EXIT_OK) {
-        code =
-            hm_change_request(invocation, request, &effect, requested->service.text, " withdrawn,");
-    }
-    if (code != EXIT_NOT_FOUND) {
-        return code;
-    }
-    const struct hm_message reply = HM_MSG(change_report);
-    hm_change_effect_measure(&effect, &invocation->client, request, &reply.change_report);
-    if (invocation->options.json) {
-        hm_change_print_json(&reply, &effect);
-    } else {
-        printf("%s withdrawn\n", requested->service.text);
-    }
-    return hm_change_effect_report(&effect);
-}
-
-/* A block stays while an nginx node may still send requests to its port. */
-static int run_withdraw(struct hm_invocation *invocation)
-{
-    const struct hm_change_instance *requested =
-        &((struct hm_message *)invocation->own)->change_instance;
-    bool has_blocks =
-        hm_addr_is_none(&requested->address) &&
-        hm_service_has_blocks(&invocation->client, &requested->service, requested->port);
-    int code = withdraw_instances(invocation, has_blocks);
-    if (!has_blocks) {
-        return code;
-    }
-    fflush(stdout); /* errors follow the report */
-    if (code != EXIT_OK) {
-        hm_print_error("nginx keeps the port of %s open until this command succeeds",
-                       requested->service.text);
-        return code;
-    }
-    return hm_service_delete_blocks(&invocation->client, &requested->service, requested->port);
 }
 
 static void print_summary(const struct hm_control_reply *reply)

@@ -13,12 +13,12 @@
 #define CHECKS_MS 1500u
 
 /* The catalog shows only a closed port. The host knows what has happened to a managed instance,
- * and which port of an instance with a relay is closed. */
+ * and which port of an instance with a block is closed. */
 static bool needs_explanation(const struct hm_instance_view *instance)
 {
     return instance->condition == HM_CONDITION_CLOSED &&
            (hm_tags_have_managed_check(instance->tags, instance->tags_count) ||
-            *hm_tags_relay_text(instance->tags, instance->tags_count));
+            hm_tags_have_block(instance->tags, instance->tags_count));
 }
 
 /* Appends the check's result to the reason of each failing instance, or only of each instance that

@@ -7,7 +7,7 @@
 #include "core/wire/lost_port_request.h"
 #include "core/wire/setting_review.h"
 #include "core/wire/site_requests.h"
-#include "modules/commands/services/block_options.h"
+#include "modules/commands/services/config_reload.h"
 #include "modules/lib/client/reviews.h"
 #include "modules/lib/instance_changes/change_review.h"
 #include "modules/lib/instance_changes/split_protocols.h"
@@ -148,7 +148,8 @@ static void warn_shared_directories(struct hm_client *client, const struct hm_an
 {
     HM_LOCAL(hm_buf, body);
     hm_buf_printf(&body, "%s %llu\n", host->text, (unsigned long long)index);
-    if (hm_block_list_overlaps(client, announce->port, &body)) {
+    const struct hm_block_hooks *hooks = hm_find_block_hooks();
+    if (hooks && hooks->list_overlaps(&client->control, announce->port, &body)) {
         hm_review_print(client, "control", HM_SHARED_DIRECTORIES_REQUEST, hm_buf_view(&body));
     }
 }

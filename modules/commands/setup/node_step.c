@@ -12,9 +12,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define READY_MS 30000 /* allows for a busy machine or cluster */
-#define LOST_MS  2000  /* a node that has lost its data reports that immediately */
-#define DNS_MS   10000
+#define READY_MS  30000 /* allows for a busy machine or cluster */
+#define LOST_MS   2000  /* a node that has lost its data reports that immediately */
+#define DNS_MS    10000
+#define RELOAD_MS 180000 /* includes the wait for the lock */
 
 /* Rejects a configuration that needs port 53 while another DNS server uses that port. */
 static int check_dns_port(const struct hm_setup_plan *plan)
@@ -110,6 +111,25 @@ void hm_setup_reload_node(const struct hm_setup_plan *plan)
     } else if (hm_port_owners(HM_DAEMON_PORT, &owner, 1) == 1 && owner.pid > 0 &&
                strcmp(owner.program, "hivemind") == 0) {
         (void)kill(owner.pid, SIGHUP);
+    }
+}
+
+void hm_setup_derive_blocks(const struct hm_setup_plan *plan)
+{
+    const char *const argv[] = {"/proc/self/exe", "reload", "--if-blocks", "-c",
+                                HM_SETUP_FILE,    NULL};
+    HM_LOCAL(hm_program_result, result);
+    if (!hm_setup_has_daemon(plan)) {
+        return;
+    }
+    bool has_ended = hm_program_run(argv, RELOAD_MS, &result) == HM_OK;
+    for (struct hm_bytes rest = hm_buf_view(&result.output), line; hm_text_line(&rest, &line);) {
+        printf("  %.*s\n", HM_TEXT(line));
+    }
+    if (!has_ended || result.exit_code != EXIT_OK) {
+        fflush(stdout);
+        hm_print_error("warning: some services of the configuration are not applied. Correct the "
+                       "cause, then run `hivemind reload`");
     }
 }
 

@@ -233,6 +233,7 @@ static int run_steps(struct hm_setup_plan *plan)
         code = hm_setup_step_modules(&steps);
     }
     if (code == EXIT_OK) {
+        hm_setup_derive_blocks(plan);
         hm_setup_print_result(&steps);
     } else {
         hm_print_error("setup did not finish. To resume it, run:\n"

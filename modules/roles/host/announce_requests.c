@@ -128,6 +128,21 @@ static bool has_new_invalid_check(const struct hm_host *host, const struct hm_se
                                           before ? before->tags_count : 0, why);
 }
 
+static bool is_forbidden(const struct hm_host *host, const struct hm_service *service,
+                         struct hm_buf *why)
+{
+    struct hm_name_list list;
+    return hm_module_name_list(host->ctx, &list) &&
+           hm_name_list_forbids_service(&list, service, why);
+}
+
+static bool has_denied_vhost(const struct hm_host *host, const struct hm_host_service *own,
+                             struct hm_buf *why)
+{
+    return HM_FIND(own->service.vhosts, own->service.vhosts_count, vhost,
+                   hm_module_vhost_is_denied(host->ctx, vhost->name, why));
+}
+
 struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_service *service,
                                          bool is_privileged, enum hm_status *status,
                                          struct hm_buf *why)
@@ -137,9 +152,7 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
         *status = HM_BAD_ARGUMENT;
         return NULL;
     }
-    struct hm_name_list list;
-    if (hm_module_name_list(host->ctx, &list) &&
-        hm_name_list_forbids_service(&list, service, why)) {
+    if (is_forbidden(host, service, why)) {
         *status = HM_DENIED;
         return NULL;
     }
@@ -150,7 +163,7 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
     const char *container = hm_host_container(own);
     *status = check_address(host, own, is_privileged, why);
     if (*status == HM_OK) {
-        *status = hm_block_ports_check(host, own, before, is_privileged, why);
+        *status = hm_block_ports_check(host, own, before, why);
     }
     if (*status != HM_OK) {
         ; /* `why` has the reason */
@@ -158,8 +171,7 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
                           (holder && !(container && strcmp(holder, container) == 0)))) {
         explain_holder(before, "edit that file and reload", why);
         *status = HM_EXISTS;
-    } else if (HM_FIND(own->service.vhosts, own->service.vhosts_count, vhost,
-                       hm_module_vhost_is_denied(host->ctx, vhost->name, why))) {
+    } else if (has_denied_vhost(host, own, why)) {
         *status = HM_NAME_TAKEN;
     } else {
         if (before) {
@@ -263,6 +275,10 @@ static enum hm_status handle_announce(struct hm_host *host, const struct hm_host
         hm_host_save_announcements(host);
         hm_checks_tick(&host->checks,
                        hm_module_now(host->ctx)); /* publish the first result immediately */
+    } else if (before->is_generated && is_forbidden(host, &before->service, &why)) {
+        return refuse(host, request, HM_DENIED, "%s", hm_buf_text(&why));
+    } else if (before->is_generated && has_denied_vhost(host, before, &why)) {
+        return refuse(host, request, HM_NAME_TAKEN, "%s", hm_buf_text(&why));
     }
     struct hm_addr addr = hm_host_addr(host, &service);
     if (request->message->kind != HM_MSG_announce) {
@@ -365,7 +381,10 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
     }
     if (announced == 0) {
         HM_LOCAL(hm_buf, why);
-        explain_holder(declared, "remove it from that file and reload, or drain it", &why);
+        explain_holder(declared,
+                       declared->is_generated ? "run `hivemind withdraw` with sudo, or drain it"
+                                              : "remove it from that file and reload, or drain it",
+                       &why);
         return refuse(host, request, HM_DENIED, "%s", hm_buf_text(&why));
     }
     hm_host_end_absent_drains(host, requested);

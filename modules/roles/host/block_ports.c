@@ -1,57 +1,43 @@
 #include "modules/roles/host/block_ports.h"
 
 #include "core/service/tags/files_tag.h"
+#include "modules/lib/definitions/block_settings.h"
+#include "modules/lib/definitions/host_ports.h"
 
-/* Services on loopback trust local clients, so only root may direct the checks there. Without the
- * tag, the checks would test the relay, which stays open. On failure, puts a message in `why`.
- * `before` may be nullptr. */
-static enum hm_status check_relay(const struct hm_host_service *own,
-                                  const struct hm_host_service *before, bool is_privileged,
-                                  struct hm_buf *why)
+static enum hm_block_kind kind_of(const struct hm_host_service *own)
 {
-    const struct hm_service *service = &own->service;
-    const char *target = hm_tags_relay_text(service->tags, service->tags_count);
-    const char *previous =
-        before ? hm_tags_relay_text(before->service.tags, before->service.tags_count) : "";
-    const bool may_set = is_privileged && !hm_host_container(own);
-    if (strcmp(target, previous) == 0 || (*target && may_set)) {
-        return HM_OK;
-    }
-    if (*target) {
-        hm_buf_append_text(why, "cannot set the tag " HM_RELAY_TAG ", which belongs to a relay. "
-                                "Run `hivemind announce --to` as root");
-    } else {
-        hm_buf_printf(why,
-                      "cannot replace service '%s': port %u belongs to a relay. Repeat --to, or "
-                      "first run `hivemind withdraw %s %u`",
-                      service->name.text, service->port, service->name.text, service->port);
-    }
-    return HM_DENIED;
+    return own ? hm_block_kind_of_tags(own->service.tags, own->service.tags_count) : HM_BLOCK_NONE;
 }
 
-static bool serves_files(const struct hm_host_service *own)
+static const char *target_of(const struct hm_host_service *own)
 {
-    return own && hm_tags_have_files(own->service.tags, own->service.tags_count);
+    return own ? hm_tags_relay_text(own->service.tags, own->service.tags_count) : "";
 }
 
-/* The tag excludes other services from the port, so only root may set the tag. */
-static enum hm_status check_files(const struct hm_host_service *own,
-                                  const struct hm_host_service *before, bool is_privileged,
-                                  struct hm_buf *why)
+/* The tags exclude other services from the port, and direct the checks to loopback, where services
+ * trust their clients. Only the configuration can therefore set them. */
+static enum hm_status check_tags(const struct hm_host_service *own,
+                                 const struct hm_host_service *before, struct hm_buf *why)
 {
-    const struct hm_service *service = &own->service;
-    const bool may_set = is_privileged && !hm_host_container(own);
-    if (serves_files(own) == serves_files(before) || (serves_files(own) && may_set)) {
+    if (kind_of(own) == kind_of(before) && strcmp(target_of(own), target_of(before)) == 0) {
         return HM_OK;
     }
-    if (serves_files(own)) {
-        hm_buf_append_text(why, "cannot set the tag " HM_FILES_TAG ", which belongs to a "
-                                "directory. Run `hivemind announce --files` as root");
+    const struct hm_service *service = &own->service;
+    const bool adds_tag = kind_of(own) != HM_BLOCK_NONE;
+    const bool is_relay = kind_of(adds_tag ? own : before) == HM_BLOCK_RELAY;
+    const char *noun = is_relay ? "relay" : "directory";
+    const char *option = is_relay ? "--to" : "--files";
+    if (adds_tag) {
+        hm_buf_printf(why,
+                      "cannot set the tag %s, which belongs to a %s. Run `hivemind announce %s` as "
+                      "root",
+                      is_relay ? HM_RELAY_TAG : HM_FILES_TAG, noun, option);
     } else {
         hm_buf_printf(why,
-                      "cannot replace service '%s': port %u belongs to a directory. Repeat "
-                      "--files, or first run `hivemind withdraw %s %u`",
-                      service->name.text, service->port, service->name.text, service->port);
+                      "cannot replace service '%s': port %u belongs to a %s. Repeat %s, or first "
+                      "run `hivemind withdraw %s %u`",
+                      service->name.text, service->port, noun, option, service->name.text,
+                      service->port);
     }
     return HM_DENIED;
 }
@@ -65,54 +51,79 @@ static bool is_on_this_machine(const struct hm_host *host, const struct hm_host_
                    hm_addr_same_ip(&one->addr, &own->address));
 }
 
-static bool has_block(const struct hm_host_service *own)
+static bool competes_with(const struct hm_host *host, const struct hm_host_service *own,
+                          const struct hm_host_service *owner)
 {
-    return serves_files(own) || *hm_tags_relay_text(own->service.tags, own->service.tags_count);
+    return own->service.port == owner->service.port &&
+           !hm_name_equal_nocase(&own->service.name, &owner->service.name) &&
+           is_on_this_machine(host, own);
 }
 
-/* Returns true, with a message in `why`, if the port of `own` has another service's block. */
-static bool has_foreign_block(const struct hm_host *host, const struct hm_host_service *own,
-                              struct hm_buf *why)
+/* An entry whose block was refused must not displace the service that has the port. */
+static bool holds_port(const struct hm_host_service *own)
 {
-    const struct hm_host_services *services = &host->settings.services;
-    struct hm_host_service **owner =
-        HM_FIND(services->items, services->count, item,
-                (*item)->service.port == own->service.port && has_block(*item) &&
-                    !hm_name_equal_nocase(&(*item)->service.name, &own->service.name));
-    if (!owner || !is_on_this_machine(host, own)) {
-        return false;
-    }
-    const struct hm_service *service = &(*owner)->service;
-    hm_buf_printf(why,
-                  "port %u belongs to service %s, which was announced with %s. Choose another "
-                  "port, or first run `hivemind withdraw %s %u`",
-                  service->port, service->name.text, serves_files(*owner) ? "--files" : "--to",
-                  service->name.text, service->port);
-    return true;
+    return !hm_host_service_is_unconfirmed(own) && kind_of(own) != HM_BLOCK_NONE;
 }
 
 enum hm_status hm_block_ports_check(const struct hm_host *host, const struct hm_host_service *own,
-                                    const struct hm_host_service *before, bool is_privileged,
-                                    struct hm_buf *why)
+                                    const struct hm_host_service *before, struct hm_buf *why)
 {
-    if (has_foreign_block(host, own, why)) {
-        return HM_DENIED;
+    struct hm_host_service **owner =
+        HM_FIND(host->settings.services.items, host->settings.services.count, item,
+                competes_with(host, own, *item) &&
+                    (before ? holds_port(*item) : kind_of(*item) != HM_BLOCK_NONE));
+    if (!owner) {
+        return check_tags(own, before, why);
     }
-    enum hm_status status = check_relay(own, before, is_privileged, why);
-    return status == HM_OK ? check_files(own, before, is_privileged, why) : status;
+    const struct hm_service *service = &(*owner)->service;
+    hm_buf_printf(why,
+                  "port %u belongs to service %s, for which nginx listens there. Choose another "
+                  "port, or first run `hivemind withdraw %s %u`",
+                  service->port, service->name.text, service->name.text, service->port);
+    return HM_DENIED;
 }
 
-void hm_block_ports_drop_conflicts(struct hm_host *host)
+void hm_block_ports_mark_conflicts(struct hm_host *host)
 {
-    struct hm_host_services *services = &host->settings.services;
-    for (size_t i = services->count; i-- > 0;) {
-        struct hm_host_service *own = services->items[i];
-        HM_LOCAL(hm_buf, why);
-        if (own->config_origin && has_foreign_block(host, own, &why)) {
-            hm_module_log(host->ctx, HM_LOG_ERROR, "configured service ignored",
-                          "service=%s reason=\"%s\"", own->service.name.text, hm_buf_text(&why));
-            hm_host_services_take(services, own);
-            hm_host_service_free(own);
+    const struct hm_host_services *services = &host->settings.services;
+    HM_LOCAL(hm_host_ports, blocks);
+    HM_EACH(services->items, services->count, item) {
+        if (holds_port(*item)) {
+            HM_APPEND(blocks.items, blocks.count) = (struct hm_host_port){
+                .service = (*item)->service.name, .port = (*item)->service.port};
         }
     }
+    HM_EACH(services->items, services->count, item) {
+        struct hm_host_service *own = *item;
+        const struct hm_host_port *block =
+            HM_FIND(blocks.items, blocks.count, one, one->port == own->service.port);
+        const bool is_on_foreign_block =
+            block && !holds_port(own) &&
+            !hm_name_equal_nocase(&block->service, &own->service.name) &&
+            is_on_this_machine(host, own);
+        if (is_on_foreign_block && !own->is_on_foreign_block) {
+            hm_module_log(host->ctx, HM_LOG_ERROR, "instance closed",
+                          "service=%s reason=\"port %u belongs to service %s\"",
+                          own->service.name.text, block->port, block->service.text);
+        }
+        own->is_on_foreign_block = is_on_foreign_block;
+    }
+}
+
+void hm_block_ports_list(const struct hm_host *host, struct hm_buf *out)
+{
+    HM_LOCAL(hm_host_ports, ports);
+    ports.reload_count = host->reload_count;
+    HM_EACH(host->settings.services.items, host->settings.services.count, item) {
+        const struct hm_host_service *own = *item;
+        if (is_on_this_machine(host, own)) {
+            HM_APPEND(ports.items, ports.count) =
+                (struct hm_host_port){.service = own->service.name,
+                                      .port = own->service.port,
+                                      .application_port = own->application_port,
+                                      .has_block = kind_of(own) != HM_BLOCK_NONE,
+                                      .is_configured = own->config_origin != nullptr};
+        }
+    }
+    hm_host_ports_encode(&ports, out);
 }

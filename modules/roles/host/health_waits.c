@@ -3,6 +3,7 @@
 #include "core/private_api/host_calls.h"
 #include "core/service/instance_selector.h"
 #include "core/wire/service_refusals.h"
+#include "modules/roles/host/block_checks.h"
 #include "modules/roles/host/host.h"
 
 /* Further requests are answered with the current health, without a wait. */
@@ -58,7 +59,7 @@ static bool is_result_pending(const struct hm_host_service *instance)
     /* After the report, `announce` sends HM_LOST_PORT_REQUEST. */
     return instance->history.comparison == HM_PORT_COMPARISON_RUNNING ||
            (!instance->service.draining && (hm_check_is_result_pending(instance->check) ||
-                                            hm_check_is_result_pending(instance->relay_check)));
+                                            hm_check_is_result_pending(instance->block_check)));
 }
 
 static bool awaits_connection(const struct hm_host_service *instance)
@@ -69,7 +70,7 @@ static bool awaits_connection(const struct hm_host_service *instance)
 static bool is_unready(const struct hm_host_service *instance)
 {
     return instance->service.draining || instance->history.is_displaced ||
-           hm_check_is_closed(instance->relay_check) || hm_check_find_not_passing(instance->check);
+           hm_host_service_lacks_port(instance) || hm_check_find_not_passing(instance->check);
 }
 
 static void describe_unready(const struct hm_host *host, const struct hm_host_service *instance,
@@ -93,7 +94,7 @@ static void describe_unready(const struct hm_host *host, const struct hm_host_se
                       service->name.text, service->port);
         return;
     }
-    if (hm_check_is_closed(instance->relay_check)) {
+    if (hm_host_service_lacks_port(instance)) {
         hm_buf_printf(out, "%s receives no requests, because ", service->name.text);
         (void)hm_host_service_describe_closed_ports(instance, out);
         return;
@@ -155,7 +156,7 @@ static bool try_to_finish(struct hm_host *host, struct hm_health_wait *wait)
     if (!wait->is_published) {
         /* Otherwise DNS would briefly return a port that refuses connections. */
         if (hm_module_now(host->ctx) < wait->until &&
-            find_instance(host, wait, awaits_connection)) {
+            (find_instance(host, wait, awaits_connection) || hm_block_checks_are_pending(host))) {
             return false;
         }
         hm_host_publish(host);
@@ -201,7 +202,7 @@ void hm_host_report_after_checks(struct hm_host *host, const struct hm_host_requ
     HM_EACH(host->settings.services.items, host->settings.services.count, instance) {
         if (hm_host_is_selected(host, *instance, selector)) {
             hm_check_request_result((*instance)->check, timeout_ms);
-            hm_check_request_result((*instance)->relay_check, timeout_ms);
+            hm_check_request_result((*instance)->block_check, timeout_ms);
         }
     }
     if (!try_to_finish(host, &wait)) {

@@ -39,6 +39,7 @@ struct hm_host {
     bool undecided;
     bool publishes_refusals; /* the feature level permits hm_service_refuses and HM_EXPIRY_TAG */
     uint64_t expiry_count;   /* see core/service/tags/expiry_tag.h */
+    uint64_t reload_count;   /* see hm_host_ports */
     uint64_t version;        /* version of the host config that was published last; 0: none yet */
 };
 
@@ -56,8 +57,8 @@ uint64_t hm_host_publish(struct hm_host *host);
  * health. Adding a check therefore does not take a service out of rotation. */
 void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
                         struct hm_host_service *after);
-/* Announces a service, replacing any with the same identity. A custom address and a change of
- * HM_RELAY_TAG or HM_FILES_TAG require `is_privileged`. If the service is rejected, returns NULL
+/* Announces a service, replacing any with the same identity. A custom address requires
+ * `is_privileged`. If the service is rejected, returns NULL
  * and sets `status` and `why`. */
 struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_service *service,
                                          bool is_privileged, enum hm_status *status,
@@ -143,7 +144,7 @@ bool hm_host_is_selected(const struct hm_host *host, const struct hm_host_servic
 /* Returns true if commands must not change the service. */
 [[nodiscard]] bool hm_host_is_fixed(const struct hm_host_service *own);
 /* Answers a request of core/wire/instance_state_requests.h. */
-void hm_host_on_state_request(const struct hm_host *host, const struct hm_role_request *request);
+void hm_host_on_state_request(struct hm_host *host, const struct hm_role_request *request);
 /* Publishes an announcement or an undrain, and replies with a change report once the checks of the
  * selected instances have a result. An undrain fails with HM_TIMEOUT unless the previously drained
  * instances pass a new check within the timeout of `selector`. `addr` and `warning` (NULL: none)

@@ -18,6 +18,7 @@
 #include "core/wire/node_conditions.h"
 #include "core/wire/service_refusals.h"
 #include "modules/modules.h"
+#include "modules/roles/host/block_checks.h"
 #include "modules/roles/host/block_ports.h"
 #include "modules/roles/host/extension.h"
 #include "modules/roles/host/host.h"
@@ -86,7 +87,7 @@ static struct hm_service describe_service(const struct hm_host *host,
     struct hm_service service = own->service;
     service.health = own->check ? (uint8_t)hm_check_health(own->check) : HM_HEALTH_UNKNOWN;
     /* A service without an explicit check gets traffic immediately, until its port closes. */
-    if (hm_check_is_closed(own->check) || hm_check_is_closed(own->relay_check) ||
+    if (hm_check_is_closed(own->check) || hm_host_service_lacks_port(own) ||
         own->history.is_displaced || hm_host_is_crash_remnant(own)) {
         service.checked = true;
         service.health = HM_HEALTH_CLOSED;
@@ -163,6 +164,7 @@ static void add_host_tag(struct hm_host_config *config, struct hm_name tag, stru
 uint64_t hm_host_publish(struct hm_host *host)
 {
     hm_port_tracker_update(host);
+    hm_block_ports_mark_conflicts(host);
     if (host->undecided) {
         HM_ASSERT(host->version == 0);
         return FIRST_VERSION; /* the first version will contain every change made until then */
@@ -242,19 +244,6 @@ struct hm_application hm_host_application(const struct hm_host *host,
     return hm_tags_application(service->tags, service->tags_count, &announced);
 }
 
-/* Returns a new port check of the service's relay, or nullptr if the service has no relay. */
-static struct hm_check *create_relay_check(struct hm_host *host, const struct hm_service *service,
-                                           enum hm_health health)
-{
-    const struct hm_addr target = hm_tags_relay_target(service->tags, service->tags_count);
-    if (hm_addr_is_none(&target)) {
-        return nullptr;
-    }
-    const struct hm_addr addr = hm_host_addr(host, service);
-    const struct hm_check_plan plan = hm_check_plan_default();
-    return hm_check_new(&host->checks, &plan, &service->name, &addr, health);
-}
-
 static void start_check(struct hm_host *host, struct hm_host_service *service,
                         enum hm_health health)
 {
@@ -286,16 +275,13 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
     if (status != HM_OK) {
         return status;
     }
-    hm_block_ports_drop_conflicts(host);
     hm_host_extension_start(host);
     hm_host_load_drains(host);
     for (size_t i = 0; i < host->settings.services.count; i++) {
         struct hm_host_service *own = host->settings.services.items[i];
         own->service.draining = hm_host_is_drained(host, own);
         start_check(host, own, HM_HEALTH_UNKNOWN);
-        /* A relay was open when it was announced, so it counts as closed until the tick below. */
-        own->relay_check = create_relay_check(host, &own->service, HM_HEALTH_UNKNOWN);
-        hm_check_assume_health(own->relay_check, HM_HEALTH_FAILING);
+        hm_block_check_start(host, own);
     }
     warn_of_addresses(host);
     hm_host_load_check_states(host);
@@ -303,7 +289,8 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
     hm_port_history_file_load(host);
     hm_port_tracker_restore(host);
     hm_checks_tick(&host->checks, hm_module_now(ctx));
-    if (hm_host_restore_check_states(host)) {
+    (void)hm_block_checks_update(host);
+    if (hm_host_restore_check_states(host) && !hm_block_checks_are_pending(host)) {
         hm_host_publish(host);
     }
     hm_host_wake(host);
@@ -320,10 +307,7 @@ void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
         after->crash = before->crash;
         memcpy(after->exit_report, before->exit_report, sizeof after->exit_report);
     }
-    /* `announce` opens a relay before it announces the instance. */
-    const bool is_relay_closed = before && hm_check_is_closed(before->relay_check);
-    after->relay_check = create_relay_check(
-        host, &after->service, is_relay_closed ? HM_HEALTH_FAILING : HM_HEALTH_PASSING);
+    const struct hm_host_service *replaced = before;
     /* After `undrain`, only a pass releases the instance, even if its check is replaced. */
     bool is_held = before && hm_check_waits(before->check);
     if (before && hm_service_has_lost_check(&before->service)) {
@@ -347,6 +331,7 @@ void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
         hm_check_inherit(after->check, before ? before->check : NULL);
         hm_check_wait(after->check, is_held);
     }
+    hm_block_check_carry_over(host, replaced, after);
 }
 
 /* Moves the announced services from `before` to the present list. */
@@ -362,7 +347,7 @@ static void carry_announcements(struct hm_host *host, struct hm_host_services *b
             hm_host_carry_over(host, &was, own); /* the host's address may have changed */
             own->service.draining = was.service.draining;
             hm_check_free(was.check);
-            hm_check_free(was.relay_check);
+            hm_check_free(was.block_check);
             hm_host_services_take(before, own);
             (void)hm_host_restore_announcement(host, own);
         }
@@ -383,7 +368,6 @@ static void reload_config(struct hm_module_ctx *ctx, const struct hm_conf_node *
         hm_host_carry_over(host, replaced, own);
     }
     carry_announcements(host, &before.services);
-    hm_block_ports_drop_conflicts(host);
     if (host->extension) {
         host->extension->reload(host);
     }
@@ -391,7 +375,10 @@ static void reload_config(struct hm_module_ctx *ctx, const struct hm_conf_node *
     hm_host_save_announcements(host);
     warn_of_addresses(host);
     hm_port_tracker_raise_notices(host);
-    hm_host_publish(host);
+    host->reload_count++;
+    if (!hm_block_checks_are_pending(host)) {
+        hm_host_publish(host);
+    }
     hm_host_wake(host);
 }
 
@@ -419,10 +406,11 @@ static void run_timers(struct hm_module_ctx *ctx, hm_ms now)
     struct hm_host *host = hm_module_state(ctx);
     bool changed = host->undecided;
     changed = hm_checks_tick(&host->checks, now) || changed;
+    changed = hm_block_checks_update(host) || changed;
     changed = follow_feature_level(host) || changed;
     changed = hm_host_expire(host, now) || changed;
     changed = hm_port_tracker_update(host) || changed;
-    if (hm_host_restore_check_states(host) && changed) {
+    if (hm_host_restore_check_states(host) && changed && !hm_block_checks_are_pending(host)) {
         hm_host_publish(host);
     }
     hm_host_save_check_states(host);
@@ -780,11 +768,10 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
 {
     if (request->number == HM_LOST_PORT_REQUEST) {
         hm_port_tracker_on_request(hm_module_state(ctx), request);
-    } else if (request->number == HM_NAMED_DRAINS_REQUEST ||
-               request->number == HM_FIXED_INSTANCES_REQUEST) {
-        hm_host_on_state_request(hm_module_state(ctx), request);
-    } else {
+    } else if (request->number == HM_HOST_LOAD || request->number == HM_HOST_DRAIN) {
         handle_autoscaler_request(ctx, request);
+    } else {
+        hm_host_on_state_request(hm_module_state(ctx), request);
     }
 }
 
@@ -810,6 +797,8 @@ static const struct hm_request_type requests[] = {
     {HM_LOST_PORT_REQUEST, "find lost port", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
     {HM_NAMED_DRAINS_REQUEST, "list named drains", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
     {HM_FIXED_INSTANCES_REQUEST, "list fixed instances", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_HOST_PORTS_REQUEST, "list ports", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
+    {HM_PUBLICATION_REQUEST, "await publication", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
     {0},
 };
 

@@ -4,6 +4,7 @@ module = {
   'sources': files(
     'announce_requests.c',
     'announcement_store.c',
+    'block_checks.c',
     'block_ports.c',
     'drained_services.c',
     'extension.c',
@@ -26,7 +27,7 @@ module = {
     'services.c',
     'settings.c',
   ),
-  'dependencies': [nghttp2_headers],
+  'dependencies': [definitions, nghttp2_headers],
   'static_link_args': ['-lnghttp2'],
   'exports': ['commands'],
 }

@@ -54,10 +54,11 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service,
     const char *host =
         is_named ? (const char *)copy->vhosts[0].name.data : NULL; /* NUL-terminated */
     own->plan = plan ? hm_check_plan_copy(plan) : hm_check_plan_of_tags(service, host);
-    if (own->plan.command && hm_service_has_tag_check(service)) {
-        /* `hivemind announce` writes the checks that accompany a command as tags. */
-        own->plan.next = hm_alloc(1, sizeof *own->plan.next);
-        *own->plan.next = hm_check_plan_of_tags(service, host);
+    /* `hivemind announce` writes the checks that accompany a command or a block as tags. */
+    const bool has_block = hm_tags_have_block(copy->tags, copy->tags_count);
+    if (plan && (hm_check_plan_has_command(plan) || (has_block && !plan->listens)) &&
+        hm_service_has_tag_check(service)) {
+        hm_check_plan_append(&own->plan, hm_check_plan_of_tags(service, host));
     }
     const struct hm_addr target = hm_tags_relay_target(service->tags, service->tags_count);
     own->application_port = service->port;
@@ -82,7 +83,7 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service,
 void hm_host_service_free(struct hm_host_service *service)
 {
     hm_check_free(service->check);
-    hm_check_free(service->relay_check);
+    hm_check_free(service->block_check);
     HM_FREE_ALL(service->service.vhosts, service->service.vhosts_count, one,
                 hm_bytes_free(one->name));
     hm_free(service->service.tags);
@@ -91,14 +92,33 @@ void hm_host_service_free(struct hm_host_service *service)
     hm_free(service);
 }
 
+bool hm_host_service_is_unconfirmed(const struct hm_host_service *service)
+{
+    return service->confirmation == HM_CONFIRMATION_MISSING ||
+           service->confirmation == HM_CONFIRMATION_FIRST_ATTEMPT;
+}
+
+bool hm_host_service_lacks_port(const struct hm_host_service *service)
+{
+    return service->is_on_foreign_block || hm_host_service_is_unconfirmed(service) ||
+           hm_check_is_closed(service->block_check);
+}
+
 bool hm_host_service_describe_closed_ports(const struct hm_host_service *service,
                                            struct hm_buf *out)
 {
     const struct hm_service *own = &service->service;
-    const bool lacks_nginx = hm_check_is_closed(service->relay_check);
-    const bool lacks_application = service->relay_check && hm_check_is_closed(service->check);
-    if (lacks_nginx) {
-        hm_buf_printf(out, "nginx does not listen on the relay's port %u", own->port);
+    const bool lacks_nginx = hm_host_service_lacks_port(service);
+    const bool lacks_application =
+        service->application_port != own->port && hm_check_is_closed(service->check);
+    if (service->is_on_foreign_block) {
+        hm_buf_printf(out, "nginx serves another service on port %u", own->port);
+    } else if (hm_host_service_is_unconfirmed(service)) {
+        hm_buf_printf(out,
+                      "nginx does not serve the service on port %u (`hivemind reload` shows why)",
+                      own->port);
+    } else if (lacks_nginx) {
+        hm_buf_printf(out, "nginx does not listen on port %u", own->port);
     }
     if (lacks_application) {
         hm_buf_printf(out, "%sthe application does not listen on %s", lacks_nginx ? ", and " : "",

@@ -13,6 +13,14 @@ enum hm_container_crash : uint8_t {
     HM_CRASH_REPLACED, /* the host has since announced a successor */
 };
 
+/* Whether the port of a guarded block has confirmed its service (block_checks.h). */
+enum hm_confirmation : uint8_t {
+    HM_CONFIRMATION_UNNEEDED, /* the configuration defines no block for the instance */
+    HM_CONFIRMATION_MISSING,
+    HM_CONFIRMATION_FIRST_ATTEMPT,
+    HM_CONFIRMATION_RECEIVED,
+};
+
 struct hm_host_service {
     struct hm_service service; /* owns its lists and strings; its health comes from `check` */
     struct hm_addr address; /* custom address, with port 0; if unset, the host's addresses apply */
@@ -25,9 +33,12 @@ struct hm_host_service {
     struct hm_check_plan plan; /* the health check's settings; owns its strings */
     struct hm_check *check;    /* NULL: the service has no check, or the check has not been
                                   started */
-    /* The port check of a relay; nullptr: none. It is separate from `check`, because the port
+    /* The check of a block's port; nullptr: none. It is separate from `check`, because the port
      * history and the saved health describe only the application. */
-    struct hm_check *relay_check;
+    struct hm_check *block_check;
+    enum hm_confirmation confirmation;
+    bool is_on_foreign_block;  /* the port has the block of another service (block_ports.h) */
+    bool is_generated;         /* `announce` has written the service's configuration file */
     uint16_t application_port; /* of the target of a relay, or else of the service */
     struct hm_port_history history;
     enum hm_container_crash crash;
@@ -49,8 +60,11 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service,
                                             const char *config_origin,
                                             const struct hm_check_plan *plan);
 void hm_host_service_free(struct hm_host_service *service);
-/* Appends which listeners of an instance with a relay are missing. Returns false if none is
- * missing, or if the instance has no relay. */
+[[nodiscard]] bool hm_host_service_is_unconfirmed(const struct hm_host_service *service);
+/* Returns true if a block, or the lack of its block, keeps the instance closed. */
+[[nodiscard]] bool hm_host_service_lacks_port(const struct hm_host_service *service);
+/* Appends why hm_host_service_lacks_port is true, and whether the target of a relay is closed.
+ * Returns false if there is nothing to report. */
 bool hm_host_service_describe_closed_ports(const struct hm_host_service *service,
                                            struct hm_buf *out);
 

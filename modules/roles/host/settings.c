@@ -1,7 +1,7 @@
 #include "modules/roles/host/settings.h"
 
-#include "core/service/site_settings.h"
 #include "core/service/tags/lost_check.h"
+#include "modules/lib/definitions/service_entries.h"
 
 #include <stdio.h>
 
@@ -9,7 +9,20 @@ static const struct hm_conf_key service_keys[] = {
     {"name", HM_CONF_SERVICE, .required = true,
      .help = "service name; all instances of a service use the same name"},
     {"port", HM_CONF_INTEGER, .required = true, .min = 1, .max = 65535,
-     .help = "port on which the service listens"},
+     .help = "port on which the service listens; with `files` or `to`, a free port for nginx, such "
+             "as 8081"},
+    {"files", HM_CONF_PATH, .help = "directory that the nginx of this machine serves on `port`"},
+    {"spa", HM_CONF_FLAG, .fallback = "false",
+     .help = "with `files`, answer requests for missing pages with /index.html, for a single-page "
+             "application"},
+    {"php", HM_CONF_PATH,
+     .help = "with `files`, the Unix socket of the PHP-FPM pool that runs the directory's scripts"},
+    {"hide", HM_CONF_TEXT, HM_CONF_LIST,
+     .help = "with `files`, files and subdirectories that count as missing, such as vendor; at "
+             "most 64"},
+    {"to", HM_CONF_TEXT,
+     .help = "HTTP application to which the nginx of this machine relays `port`: a loopback "
+             "address, such as 127.0.0.1:3000, or unix:PATH"},
     {"address", HM_CONF_IP, .absent = "the host's addresses",
      .help = "IP address of the instance, used instead of the host's addresses"},
     {"weight", HM_CONF_INTEGER, .fallback = "1", .min = 1, .max = 65535,
@@ -19,6 +32,8 @@ static const struct hm_conf_key service_keys[] = {
     {"vhosts", HM_CONF_DOMAIN, HM_CONF_LIST, .unit = "or wildcard",
      .help = "virtual hosts of the service, at most 64; a virtual host belongs to the first "
              "service that registers it"},
+    {"internal", HM_CONF_FLAG, .fallback = "false",
+     .help = "serve `vhosts` only while the site file gives them an IP allowlist"},
     {"sticky", HM_CONF_FLAG, .fallback = "false",
      .help = "keep each client on one instance (sticky sessions)"},
     {"sticky_cookie", HM_CONF_TEXT, .absent = "hivemind_SERVICE,samesite=lax,path=/",
@@ -30,8 +45,9 @@ static const struct hm_conf_key service_keys[] = {
      .help = "use this instance in nginx and DNS only while no other instance is healthy"},
     {"udp", HM_CONF_FLAG, .fallback = "false",
      .help = "`port` is a UDP port: publish the SRV record below _udp, not _tcp"},
-    {"check", HM_CONF_MAP, .child = &hm_check_schema,
-     .help = "health check; by default, the node checks that the port is listening, and the "
+    {"check", HM_CONF_MAP, HM_CONF_LIST, .child = &hm_check_schema,
+     .help = "one health check, or a list of checks that must all pass; by default, the node "
+             "checks that the port is listening, and the "
              "instance fails if a previously open port stays closed for one second"},
 };
 static const struct hm_conf_schema service_schema = {service_keys, HM_COUNT(service_keys),
@@ -49,55 +65,6 @@ static const struct hm_conf_key root_keys[] = {
 const struct hm_conf_schema hm_host_schema = {root_keys, HM_COUNT(root_keys),
                                               "A machine with services."};
 
-static void read_tags(const struct hm_conf_node *map, struct hm_label out[HM_TAGS_MAX],
-                      uint32_t *count, struct hm_conf_errors *errors)
-{
-    for (const struct hm_conf_node *item = hm_conf_first(map, "tags"); item; item = item->next) {
-        if (!hm_tag_is_valid(hm_bytes_of_text(item->text))) {
-            hm_conf_error(errors, &item->origin, "tags: %s" HM_NO_TAG, HM_QUOTED(item->text));
-        } else if (!hm_tags_add(out, count, item->text)) {
-            hm_conf_error(errors, &item->origin,
-                          HM_TOO_MANY_TAGS ": remove this tag and the following tags", HM_TAGS_MAX);
-            return;
-        }
-    }
-}
-
-/* Adds the tag that stands for a key: `prefix`, followed by `value`. */
-static void add_setting(const struct hm_conf_node *node, const char *prefix, const char *value,
-                        struct hm_service *service, struct hm_conf_errors *errors)
-{
-    HM_LOCAL(hm_buf, tag);
-    hm_buf_printf(&tag, "%s%s", prefix, value);
-    if (!hm_tag_is_valid(hm_buf_view(&tag))) {
-        hm_conf_error(errors, &node->origin, "%s" HM_NO_TAG, HM_QUOTED(hm_buf_text(&tag)));
-    } else if (!hm_tags_add(service->tags, &service->tags_count, hm_buf_text(&tag))) {
-        hm_conf_error(errors, &node->origin, HM_TOO_MANY_TAGS ", including the tag %s", HM_TAGS_MAX,
-                      HM_QUOTED(hm_buf_text(&tag)));
-    }
-}
-
-static void read_site_settings(const struct hm_conf_node *node, struct hm_service *service,
-                               struct hm_conf_errors *errors)
-{
-    bool has_cookie = hm_conf_is_set(node, "sticky_cookie");
-    if (hm_conf_flag(node, "sticky")) {
-        add_setting(node, has_cookie ? HM_STICKY_TAG "=" : HM_STICKY_TAG,
-                    has_cookie ? hm_conf_text(node, "sticky_cookie") : "", service, errors);
-    } else if (has_cookie) {
-        hm_conf_error(errors, &node->origin, "sticky_cookie has no effect without `sticky: true`");
-    }
-    if (hm_conf_flag(node, "backend_https")) {
-        add_setting(node, HM_BACKEND_HTTPS_TAG, "", service, errors);
-    }
-    if (hm_conf_flag(node, "backup")) {
-        add_setting(node, HM_BACKUP_TAG, "", service, errors);
-    }
-    if (hm_conf_flag(node, "udp")) {
-        add_setting(node, HM_UDP_TAG, "", service, errors);
-    }
-}
-
 /* Earlier releases ignored an invalid check tag, so the node must still start with one. */
 static void validate_check_tags(const struct hm_conf_node *node, struct hm_conf_errors *errors)
 {
@@ -114,72 +81,42 @@ static void validate_check_tags(const struct hm_conf_node *node, struct hm_conf_
     }
 }
 
-static void read_vhosts(const struct hm_conf_node *node, struct hm_domain *out, uint32_t capacity,
-                        uint32_t *count, struct hm_conf_errors *errors)
-{
-    for (const struct hm_conf_node *item = hm_conf_first(node, "vhosts"); item; item = item->next) {
-        if (*count == capacity) {
-            hm_conf_error(
-                errors, &item->origin,
-                "a service can have at most %u vhosts; remove this entry and the following entries",
-                capacity);
-            return;
-        }
-        out[(*count)++].name = hm_bytes_of_text(item->text);
-    }
-}
-
-/* Converts a configured weight to the one in messages, where the default is 100. */
-static uint16_t weight_of(int64_t weight)
-{
-    int64_t max_weight = UINT16_MAX / HM_HOST_WEIGHT_DEFAULT;
-    return (uint16_t)((weight < max_weight ? weight : max_weight) * HM_HOST_WEIGHT_DEFAULT);
-}
-
-static void read_service(const struct hm_conf_node *node, struct hm_host_services *services,
+static void read_service(struct hm_service_entry *entry, struct hm_host_services *services,
                          struct hm_conf_errors *errors)
 {
-    struct hm_label tags[HM_TAGS_MAX];
-    struct hm_domain vhosts[64];
-    struct hm_check_plan plan = {0};
-    char config_origin[512];
-    HM_LOCAL(hm_buf, why);
-    struct hm_service service = {
-        .name = hm_name_of(hm_conf_text(node, "name")),
-        .port = (uint16_t)hm_conf_integer(node, "port"),
-        .weight = weight_of(hm_conf_integer(node, "weight")),
-        .tags = tags,
-        .vhosts = vhosts,
-    };
-    hm_check_plan_read(node, &plan, errors);
-    if (hm_conf_is_set(node, "address")) {
-        snprintf(config_origin, sizeof config_origin, HM_ADDRESS_TAG "%s",
-                 hm_conf_text(node, "address"));
-        tags[service.tags_count++].name = hm_name_of(config_origin);
-    }
-    read_tags(node, tags, &service.tags_count, errors);
+    const struct hm_conf_node *node = entry->node;
+    struct hm_service *service = &entry->service;
+    HM_AUTO(hm_check_plan_fini)
+    struct hm_check_plan plan = hm_check_plan_read(node, entry->index_check, errors);
     validate_check_tags(node, errors);
-    read_site_settings(node, &service, errors);
     bool has_configured_check = plan.every_ms && !plan.listens;
-    if (has_configured_check && hm_service_has_tag_check(&service) &&
-        service.tags_count < HM_TAGS_MAX) {
-        tags[service.tags_count++].name = hm_name_of(HM_CONFIGURED_CHECK_TAG);
+    if (has_configured_check && hm_service_has_tag_check(service) &&
+        service->tags_count < HM_TAGS_MAX) {
+        service->tags[service->tags_count++].name = hm_name_of(HM_CONFIGURED_CHECK_TAG);
     }
-    read_vhosts(node, vhosts, HM_COUNT(vhosts), &service.vhosts_count, errors);
-    const struct hm_host_service *other = hm_host_services_find(services, &service);
+    HM_LOCAL(hm_buf, why);
+    const struct hm_host_service *other = hm_host_services_find(services, service);
     if (other) {
         hm_conf_error(
             errors, &node->origin,
             "service '%s' on port %u is already declared in %s; remove one of the declarations",
-            service.name.text, service.port, other->config_origin);
-    } else if (!hm_host_service_is_valid(&service, &why) ||
-               !hm_host_services_have_room(services, &service, &why)) {
-        hm_conf_error(errors, &node->origin, "%s", hm_buf_text(&why));
-    } else {
-        snprintf(config_origin, sizeof config_origin, "%s:%u", node->origin.file,
-                 node->origin.line);
-        hm_host_services_add(services, hm_host_service_new(&service, config_origin, &plan));
+            service->name.text, service->port, other->config_origin);
+        return;
     }
+    if (!hm_host_service_is_valid(service, &why) ||
+        !hm_host_services_have_room(services, service, &why)) {
+        hm_conf_error(errors, &node->origin, "%s", hm_buf_text(&why));
+        return;
+    }
+    char origin[512];
+    snprintf(origin, sizeof origin, "%s:%u", node->origin.file, node->origin.line);
+    const bool has_block = entry->block.kind != HM_BLOCK_NONE;
+    const bool has_only_tag_checks = has_block && !has_configured_check;
+    struct hm_host_service *own =
+        hm_host_service_new(service, origin, has_only_tag_checks ? nullptr : &plan);
+    own->confirmation = has_block ? HM_CONFIRMATION_MISSING : HM_CONFIRMATION_UNNEEDED;
+    own->is_generated = entry->is_generated;
+    hm_host_services_add(services, own);
 }
 
 void hm_host_settings_read(const struct hm_conf_node *root, struct hm_host_settings *out,
@@ -189,7 +126,7 @@ void hm_host_settings_read(const struct hm_conf_node *root, struct hm_host_setti
     if (!root) {
         return;
     }
-    read_tags(root, out->tags, &out->tags_count, errors);
+    hm_service_entries_read_tags(root, out->tags, &out->tags_count, errors);
     for (const struct hm_conf_node *item = hm_conf_first(root, "addresses"); item;
          item = item->next) {
         if (out->addresses_count == HM_HOST_ADDRESSES_MAX) {
@@ -208,9 +145,12 @@ void hm_host_settings_read(const struct hm_conf_node *root, struct hm_host_setti
         }
         out->addresses[out->addresses_count++].addr = item->addr;
     }
-    for (const struct hm_conf_node *item = hm_conf_first(root, "services"); item;
-         item = item->next) {
-        read_service(item, &out->services, errors);
+    HM_LOCAL(hm_service_entries, entries);
+    hm_service_entries_read(root, &entries, errors);
+    HM_EACH(entries.items, entries.count, entry) {
+        if (!entry->is_superseded) {
+            read_service(entry, &out->services, errors);
+        }
     }
 }
 

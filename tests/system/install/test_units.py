@@ -159,7 +159,7 @@ def test_only_configured_check_commands_can_run():
         web.run("hivemind announce db-2 80 --check true; hivemind announce db 5433")
         assert "db 10.9.0.5:5433 withdrawn, committed (log index" in web.run("hivemind withdraw db").stdout
         assert re.findall(r"^db\S*", web.run("hivemind services").stdout, re.M) == ["db-2"]
-        assert web.run("hivemind withdraw db-2").stdout == "db-2 withdrawn\n"
+        assert web.run("hivemind withdraw db-2").stdout.startswith("db-2 withdrawn, committed (log index")
         assert "db" not in web.run("hivemind services").stdout
         assert not web.run("ls /etc/hivemind/conf.d").stdout
 

@@ -24,6 +24,7 @@ class Machine:
 
     def __init__(self, cluster: Cluster, node: Node, proxy: GeneratedProxy, www: pathlib.Path, api_port: int) -> None:
         self.cluster, self.node, self.proxy, self.www, self.api_port = cluster, node, proxy, www, api_port
+        self.drop_ins = node.file.with_suffix(".d")
         self.program = proxy.dir / "commands/nginx"
         self.program.parent.mkdir()
         self.program.write_text(f"""#!/bin/sh
@@ -34,7 +35,7 @@ class Machine:
         self.program.chmod(0o755)
 
     def run(self, *arguments: object, code: int | None = 0, node: Node | None = None) -> subprocess.CompletedProcess[str]:
-        done: subprocess.CompletedProcess[str] = hivemind(*arguments, "--socket", (node or self.node).socket,
+        done: subprocess.CompletedProcess[str] = hivemind(*arguments, "--socket", (node or self.node).socket, program=self.node.program,
                                                           env={"PATH": f"{self.program.parent}:{os.environ['PATH']}"})
         assert code is None or done.returncode == code, done
         return done

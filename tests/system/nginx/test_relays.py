@@ -149,7 +149,7 @@ def test_an_instance_is_closed_while_either_port_is_closed(machine):
             row = next(line for line in machine.run(*arguments).stdout.splitlines() if line.startswith("board"))
             assert present in row and absent not in row, row
 
-    lacks_nginx, lacks_application = "nginx does not listen on the relay's port 3071", "the application does not listen on 127.0.0.1:3070"
+    lacks_nginx, lacks_application = "nginx does not serve the service on port 3071", "the application does not listen on 127.0.0.1:3070"
     with run_application(3070):
         machine.run("announce", "board", 3071, "--to", "127.0.0.1:3070", "--check", "/200", "--wait-healthy=20s")
         machine.proxy.stop()
@@ -201,10 +201,9 @@ def test_only_the_option_sets_the_target(machine):
     for port in machine.proxy.values["http"], 3021:
         assert "nginx itself listens" in machine.run("announce", "bad", 3022, "--to", f"127.0.0.1:{port}", code=1).stderr
     assert "belongs to service notes" in machine.run("announce", "bad", 3020, "--to", "127.0.0.1:3023", code=1).stderr
-    assert "Use /PATH or tcp" in machine.run("announce", "bad", 3022, *to, "--check", "exit 0", code=2).stderr and not is_open(3022)
     assert "without --to" in machine.run("announce", "notes", 3021, code=1).stderr
 
-    for service in {"name": "api", "port": 3024, "tags": ["hivemind.to=127.0.0.1:3020"]}, {"name": "notes", "port": 3021}:
+    for service in {"name": "api", "port": 3024, "tags": ["hivemind.to=127.0.0.1:3020"]}, {"name": "notes", "port": 3021, "tags": ["blue"]}:
         status, error = machine.call_api("POST", "/services", json.dumps(service))
         assert status == 403 and "belongs to a relay" in error
 
@@ -240,7 +239,7 @@ def test_the_host_reserves_the_port_of_a_block(machine):
     machine.run("announce", "relayed", 3061, "--to", "127.0.0.1:3060")
     machine.publish("served", 3062, machine.create("served", {"index.html": "served"}))
     for service, reason in (({"name": "guest", "port": 3061}, "belongs to service relayed"), ({"name": "guest", "port": 3062}, "belongs to service served"),
-                            ({"name": "served", "port": 3062}, "Repeat --files"),
+                            ({"name": "served", "port": 3062, "tags": ["blue"]}, "Repeat --files"),
                             ({"name": "guest", "port": 3063, "tags": ["hivemind.files"]}, "belongs to a directory")):
         status, error = machine.call_api("POST", "/services", json.dumps(service))
         assert status == 403 and reason in error, service
@@ -248,5 +247,9 @@ def test_the_host_reserves_the_port_of_a_block(machine):
     config = machine.node.file.read_text()
     machine.node.file.write_text(config + "services: [{name: guest, port: 3061}, {name: guest, port: 3064}]\n")
     machine.node.signal(signal.SIGHUP)
-    ports = until("the reload is published", lambda: [one["addr"].rpartition(":")[2] for one in machine.node.poll_json("services", "guest") or []])
-    assert ports == ["3064"] and machine.node.logged("port 3061 belongs to service relayed")
+    conditions = until("the reload is published",
+                       lambda: {one["addr"].rpartition(":")[2]: one["condition"] for one in machine.node.poll_json("services", "guest") or []})
+    assert conditions["3061"] == "closed" != conditions["3064"] and machine.node.logged("port 3061 belongs to service relayed")
+    assert "service guest on port 3061: port 3061 belongs to service relayed" in machine.run("reload", code=1).stderr
+    machine.node.file.write_text(config)
+    machine.run("reload")

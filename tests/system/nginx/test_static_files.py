@@ -170,7 +170,12 @@ def test_bad_arguments_name_the_correction(machine):
                               (["--files", "/srv/$host"], "symbolic link"), (["--files", "/srv/a\nb"], "symbolic link"),
                               (["--files", "/srv", "--label"], "container label"),
                               *((["--files", "/srv", option], f"Omit {option.partition('=')[0]}")
-                                for option in ("--address=10.0.0.1", "--backend-https", "--check=tcp", "--ttl=1m", "--udp"))):
+                                for option in ("--address=10.0.0.1", "--backend-https", "--check=none", "--ttl=1m", "--udp")),
+                              (["--php", "/run/php.sock"], "needs --files"), (["--hide", "vendor"], "needs --files"),
+                              (["--files", "/srv", "--php", "/run/php.sock", "--spa"], "Omit --spa"),
+                              (["--files", "/srv", "--php", "127.0.0.1:9000"], "name a Unix socket"),
+                              (["--files", "/srv", "--hide", "*.log"], "wildcards"),
+                              *((["--files", "/srv", "--hide", path], "relative to the directory") for path in ("", "/", "..", "a/../b", "a//b", "./a"))):
         assert advice in machine.run("announce", "bad", 8083, *arguments, code=2).stderr
 
 
@@ -180,11 +185,15 @@ def test_a_failed_announcement_changes_nothing(machine):
     (closed / "index.html").chmod(0o600)
     machine.publish("notes", 8084, good)
     machine.run("announce", "plain", 8085)
-    before = {path: path.read_text() for path in (machine.proxy.dir / "conf.d").iterdir()}
+
+    def read_files():
+        return {path: path.read_text() for directory in (machine.proxy.dir / "conf.d", machine.drop_ins) for path in directory.iterdir()}
+
+    before = read_files()
 
     def assert_refused(reason, *arguments, code=1):
         assert reason in machine.run("announce", *arguments, code=code).stderr
-        assert {path: path.read_text() for path in (machine.proxy.dir / "conf.d").iterdir()} == before and not is_open(8086)
+        assert read_files() == before and not is_open(8086)
 
     assert_refused("No such file", "new", 8086, "--files", good / "missing")
     assert_refused("Not a directory", "new", 8086, "--files", good / "notes.txt")
@@ -197,7 +206,7 @@ def test_a_failed_announcement_changes_nothing(machine):
     assert_refused("belongs to service notes", "new", 8084)
     assert_refused("belongs to service plain", "new", 8085, "--files", good)
     assert_refused("without --files", "notes", 8084)
-    assert_refused("check=bogus", "new", 8086, "--files", good, "--tag", "check=bogus", code=2)  # by the node, after the reload
+    assert_refused("check=bogus", "new", 8086, "--files", good, "--tag", "check=bogus", code=2)
     broken = machine.proxy.dir / "stream-broken.conf"
     broken.write_text("nonsense;")
     try:
@@ -226,9 +235,9 @@ def test_a_block_lives_as_long_as_its_instance(machine):
     text = machine.block(8088).read_text()
     machine.block(8088).unlink()
     assert "no `server` block" in "".join(machine.diagnose())
-    machine.node.cli("withdraw", "wiki")
+    machine.run("withdraw", "wiki")
     machine.block(8088).write_text(text)
-    assert "wiki is not announced" in "".join(machine.diagnose())
+    assert "no longer defines service wiki" in "".join(machine.diagnose())
     machine.run("withdraw", "wiki")
     assert not is_open(8088) and machine.diagnose() == []
     machine.run("withdraw", "wiki", code=3)

@@ -4,12 +4,14 @@
 #include "core/io/machine/generated_file.h"
 #include "core/io/os/text_file.h"
 #include "core/service/tags/files_tag.h"
+#include "modules/lib/client/config_trust.h"
 #include "ngx_hivemind/protocol/service_blocks.h"
 
 #include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* Begins the line "#owner SERVICE OPTION SOCKET". Later releases must still read that line. */
@@ -19,6 +21,14 @@
 #define PROBE_PREFIX "/.hivemind/block/"
 
 /* ---- reading ---- */
+
+/* The path follows one blank, and may contain blanks. */
+static void read_path(struct hm_bytes rest, char *out, size_t size)
+{
+    if (rest.size) {
+        (void)hm_text_copy((struct hm_bytes){rest.data + 1, rest.size - 1}, out, size);
+    }
+}
 
 static void read_owner(struct hm_bytes text, struct hm_block_file *out)
 {
@@ -33,9 +43,9 @@ static void read_owner(struct hm_bytes text, struct hm_block_file *out)
             hm_name_set(&out->service, (const char *)service.data, service.size)) {
             out->kind = hm_block_kind_of_option(option);
         }
-        if (line.size) { /* the path follows one blank, and may contain blanks */
-            (void)hm_text_copy((struct hm_bytes){line.data + 1, line.size - 1}, out->socket,
-                               sizeof out->socket);
+        read_path(line, out->socket, sizeof out->socket);
+        if (hm_text_line(&text, &line) && hm_text_is(hm_text_word(&line), CONFIG_MARK)) {
+            read_path(line, out->config_file, sizeof out->config_file);
         }
         return;
     }
@@ -55,21 +65,82 @@ bool hm_block_file_read(const struct hm_nginx_files *nginx, uint16_t port,
     return true;
 }
 
-bool hm_block_file_is_foreign(const struct hm_block_file *file,
-                              const struct hm_control_client *node)
+static bool is_same_file(const char *a, const char *b)
 {
-    struct hm_control_client owner;
-    enum hm_status status =
-        file->socket[0] ? hm_control_connect(file->socket, &owner, nullptr) : HM_UNREACHABLE;
-    if (status != HM_OK) {
-        return status == HM_DENIED;
-    }
-    bool is_foreign = hm_control_listener_pid(&owner) != hm_control_listener_pid(node);
-    hm_control_close(&owner);
-    return is_foreign;
+    struct stat first;
+    struct stat second;
+    return stat(a, &first) == 0 && stat(b, &second) == 0 && first.st_dev == second.st_dev &&
+           first.st_ino == second.st_ino;
 }
 
-void hm_block_files_list(const struct hm_nginx_files *nginx, const struct hm_control_client *node,
+static bool is_foreign(const struct hm_block_file *file, const struct hm_block_owner *owner)
+{
+    if (is_same_file(file->config_file, owner->config_file)) {
+        return false;
+    }
+    struct hm_control_client node;
+    enum hm_status status =
+        file->socket[0] ? hm_control_connect(file->socket, &node, nullptr) : HM_UNREACHABLE;
+    if (status != HM_OK) {
+        return status == HM_DENIED || access(file->config_file, F_OK) == 0;
+    }
+    const pid_t pid = hm_control_listener_pid(&node);
+    hm_control_close(&node);
+    return pid != owner->pid;
+}
+
+bool hm_block_file_check_node(const struct hm_block_file *file, const struct hm_block_owner *owner,
+                              struct hm_buf *why)
+{
+    if (file->kind == HM_BLOCK_NONE) {
+        hm_buf_printf(why,
+                      "%s does not name its service. Delete that file and reload nginx, or choose "
+                      "another port",
+                      file->path);
+        return false;
+    }
+    if (is_foreign(file, owner)) {
+        hm_buf_printf(why, "port %u belongs to service %s of the node at %s. Choose another port",
+                      file->port, file->service.text,
+                      file->config_file[0] ? file->config_file : file->socket);
+        return false;
+    }
+    return true;
+}
+
+struct hm_block_owner hm_block_owner_of_node(const struct hm_control_client *node,
+                                             char config_file[PATH_MAX])
+{
+    (void)hm_node_find_config_file(node, config_file);
+    return (struct hm_block_owner){config_file, "", hm_control_listener_pid(node)};
+}
+
+struct hm_block_owner hm_block_file_owner(const struct hm_block_file *file,
+                                          const struct hm_block_owner *owner)
+{
+    struct hm_block_owner result = *owner;
+    if (file && is_same_file(file->config_file, owner->config_file)) {
+        result.config_file = file->config_file;
+    }
+    return result;
+}
+
+/* The first line has the checksum of the version that was generated. */
+enum hm_block_file_state hm_block_file_compare(struct hm_bytes existing, struct hm_bytes wanted)
+{
+    const enum hm_generated_file_state state = hm_generated_file_compare(existing, wanted);
+    if (state != HM_GENERATED_EDITED) {
+        return state == HM_GENERATED_SAME ? HM_BLOCK_FILE_CURRENT : HM_BLOCK_FILE_OUTDATED;
+    }
+    struct hm_bytes existing_seal = {};
+    struct hm_bytes wanted_seal = {};
+    (void)hm_text_line(&existing, &existing_seal);
+    (void)hm_text_line(&wanted, &wanted_seal);
+    return hm_bytes_equal(existing_seal, wanted_seal) ? HM_BLOCK_FILE_CUSTOMIZED
+                                                      : HM_BLOCK_FILE_CONFLICTING;
+}
+
+void hm_block_files_list(const struct hm_nginx_files *nginx, const struct hm_block_owner *owner,
                          struct hm_block_files *out)
 {
     HM_AUTO(globfree) glob_t found = {};
@@ -78,7 +149,7 @@ void hm_block_files_list(const struct hm_nginx_files *nginx, const struct hm_con
         struct hm_block_file file;
         uint16_t port = (uint16_t)strtoul(strrchr(*path, '-') + 1, nullptr, 10);
         if (hm_block_file_read(nginx, port, &file) && file.kind != HM_BLOCK_NONE &&
-            strcmp(file.path, *path) == 0 && !hm_block_file_is_foreign(&file, node)) {
+            strcmp(file.path, *path) == 0 && !is_foreign(&file, owner)) {
             HM_APPEND(out->items, out->count) = file;
         }
     }

@@ -2,15 +2,9 @@
  * this name, so a port has at most one block. Any user can read the file. */
 #pragma once
 
-#include "core/plugin_host/command_line/cli.h"
 #include "modules/commands/nginx/blocks/block_kinds.h"
+#include "modules/lib/client/block_hooks.h"
 #include "modules/lib/installed_software/nginx_install.h"
-
-/* The node to which a block belongs. A machine can run several nodes. */
-struct hm_block_owner {
-    const char *config_file; /* an absolute path without symbolic links and control characters */
-    const char *socket;      /* the control socket */
-};
 
 struct hm_block_file {
     char path[HM_NGINX_FILE_BYTES];
@@ -19,6 +13,14 @@ struct hm_block_file {
     enum hm_block_kind kind;
     struct hm_name service;
     char socket[sizeof(struct hm_client){}.socket]; /* of the service's node; empty: unknown */
+    char config_file[PATH_MAX]; /* of that node; empty: release 3.0 has written the block */
+};
+
+enum hm_block_file_state : uint8_t {
+    HM_BLOCK_FILE_CURRENT,
+    HM_BLOCK_FILE_OUTDATED,
+    HM_BLOCK_FILE_CUSTOMIZED,  /* the operator has edited the current version */
+    HM_BLOCK_FILE_CONFLICTING, /* the operator has edited another version */
 };
 
 /* All zero: empty. */
@@ -30,15 +32,25 @@ struct hm_block_files {
 /* Fills `out` for the block of `port`. Returns false if that file does not exist. */
 bool hm_block_file_read(const struct hm_nginx_files *nginx, uint16_t port,
                         struct hm_block_file *out);
-/* Returns true if the block belongs to another running node than `node`. The block of a node that
- * has been removed or renamed is not foreign, so that the remaining node can take or delete the
- * block. */
-bool hm_block_file_is_foreign(const struct hm_block_file *file,
-                              const struct hm_control_client *node);
-/* Appends the blocks that name their owner, and that are not foreign to `node`, to `out`. */
-void hm_block_files_list(const struct hm_nginx_files *nginx, const struct hm_control_client *node,
+/* Returns false, with a sentence in `why`, if the file names no service, or belongs to another node
+ * than `owner`. The block of a node that neither runs nor has a configuration file belongs to any
+ * node, so that the remaining node can take or delete the block. */
+[[nodiscard]] bool hm_block_file_check_node(const struct hm_block_file *file,
+                                            const struct hm_block_owner *owner, struct hm_buf *why);
+/* Appends the blocks that belong to `owner` to `out`. */
+void hm_block_files_list(const struct hm_nginx_files *nginx, const struct hm_block_owner *owner,
                          struct hm_block_files *out);
 void hm_block_files_fini(struct hm_block_files *files);
+
+/* Describes a running node, without its socket. The result borrows `config_file`. */
+struct hm_block_owner hm_block_owner_of_node(const struct hm_control_client *node,
+                                             char config_file[PATH_MAX]);
+/* Returns the owner with which to generate the block that replaces `file`, which may be nullptr.
+ * Another path to the same configuration file is no reason to change a block. */
+struct hm_block_owner hm_block_file_owner(const struct hm_block_file *file,
+                                          const struct hm_block_owner *owner);
+/* Compares the content of a block's file with the result of hm_block_file_generate. */
+enum hm_block_file_state hm_block_file_compare(struct hm_bytes existing, struct hm_bytes wanted);
 
 /* Appends the content of the block's file to `text`, and a URL path to `probe_path`. That path gets
  * status 200 if this block works, 503 if it does not, and 404 from a block with other directives.

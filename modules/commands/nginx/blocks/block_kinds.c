@@ -1,7 +1,5 @@
 #include "modules/commands/nginx/blocks/block_kinds.h"
 
-#include "core/service/tags/files_tag.h"
-#include "core/service/tags/relay_tag.h"
 #include "modules/commands/nginx/blocks/files_block.h"
 #include "modules/commands/nginx/blocks/relay_block.h"
 
@@ -10,7 +8,6 @@
 static const struct hm_block_template templates[] = {
     [HM_BLOCK_FILES] = {.option = "--files",
                         .value = "DIR",
-                        .tag = HM_FILES_TAG,
                         .alternative = "Serve the directory with any file server, and announce "
                                        "its port without --files",
                         .write_directives = hm_files_block_write,
@@ -19,7 +16,6 @@ static const struct hm_block_template templates[] = {
                         .print_warnings = hm_files_block_warn_of_links},
     [HM_BLOCK_RELAY] = {.option = "--to",
                         .value = "IP:PORT",
-                        .tag = HM_RELAY_TAG,
                         .alternative = "Run the application on a machine with nginx. Or let it "
                                        "listen on this machine's address, behind a firewall that "
                                        "admits only the nginx machines, and announce its port "
@@ -38,17 +34,6 @@ enum hm_block_kind hm_block_kind_of_option(const char *option)
 {
     for (size_t kind = HM_BLOCK_NONE + 1; kind < HM_COUNT(templates); kind++) {
         if (strcmp(templates[kind].option, option) == 0) {
-            return (enum hm_block_kind)kind;
-        }
-    }
-    return HM_BLOCK_NONE;
-}
-
-enum hm_block_kind hm_block_kind_of_tags(const struct hm_label *tags, uint32_t count)
-{
-    for (size_t kind = HM_BLOCK_NONE + 1; kind < HM_COUNT(templates); kind++) {
-        struct hm_bytes prefix = hm_bytes_of_text(templates[kind].tag);
-        if (HM_FIND(tags, count, tag, hm_bytes_has_prefix(hm_name_bytes(&tag->name), prefix))) {
             return (enum hm_block_kind)kind;
         }
     }

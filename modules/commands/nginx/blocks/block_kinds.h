@@ -3,12 +3,10 @@
 
 #include "core/base/bytes.h"
 #include "core/service/block_definition.h"
-#include "core/wire/message.h"
 
 struct hm_block_template {
     const char *option; /* of `announce`, such as "--files"; the block's file records it */
     const char *value;  /* the option's value in advice, such as "DIR" */
-    const char *tag;    /* the kind's instances have a tag that begins with this text */
     /* A sentence, without a final period, for a machine that has no nginx node. */
     const char *alternative;
     /* Appends the directives of the `server` block to `server`. Appends statements of the form
@@ -31,5 +29,3 @@ struct hm_block_template {
 const struct hm_block_template *hm_block_get_template(enum hm_block_kind kind);
 /* Returns the kind with this option, or HM_BLOCK_NONE. */
 enum hm_block_kind hm_block_kind_of_option(const char *option);
-/* Returns the kind of block that an instance with these tags needs, or HM_BLOCK_NONE. */
-enum hm_block_kind hm_block_kind_of_tags(const struct hm_label *tags, uint32_t count);

@@ -46,7 +46,9 @@ bool hm_directory_overlaps_list(const struct hm_control_client *node, uint16_t p
     HM_LOCAL(hm_block_files, files);
     struct directory *directories = nullptr;
     size_t count = 0;
-    hm_block_files_list(&nginx, node, &files);
+    char config_file[PATH_MAX];
+    const struct hm_block_owner owner = hm_block_owner_of_node(node, config_file);
+    hm_block_files_list(&nginx, &owner, &files);
     HM_EACH(files.items, files.count, file) {
         char *path = resolve_root(file);
         if (path) {

@@ -142,14 +142,10 @@ static const char not_in_a_path[] =
     "\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f\x10"
     "\x11\x12\x13\x14\x15\x16\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f \x7f";
 
-void hm_check_plan_read(const struct hm_conf_node *service, struct hm_check_plan *out,
-                        struct hm_conf_errors *errors)
+/* `out` borrows the section's strings. It is unchanged after an error, and for the check `none`. */
+static void read_check(const struct hm_conf_node *service, const struct hm_conf_node *check,
+                       struct hm_check_plan *out, struct hm_conf_errors *errors)
 {
-    if (!hm_conf_is_set(service, "check")) {
-        *out = hm_check_plan_default();
-        return;
-    }
-    const struct hm_conf_node *check = hm_conf_get(service, "check");
     const char *tls_path = hm_conf_text(check, "https");
     const char *path = tls_path ? tls_path : hm_conf_text(check, "http");
     const char *command = hm_conf_text(check, "command");
@@ -203,6 +199,45 @@ void hm_check_plan_read(const struct hm_conf_node *service, struct hm_check_plan
         .fall = (uint32_t)hm_conf_integer(check, "fall"),
         .rise = (uint32_t)hm_conf_integer(check, "rise"),
     };
+}
+
+struct hm_check_plan hm_check_plan_read(const struct hm_conf_node *service,
+                                        const struct hm_conf_node *skipped,
+                                        struct hm_conf_errors *errors)
+{
+    const struct hm_conf_node *list = hm_conf_get(service, "check");
+    struct hm_check_plan plan = hm_check_plan_default();
+    for (const struct hm_conf_node *check = list->first; check; check = check->next) {
+        struct hm_check_plan one = {};
+        if (check == skipped) {
+            continue;
+        }
+        if (list->count > 1 && hm_conf_flag(check, "none")) {
+            hm_conf_error(errors, &check->origin,
+                          "the check `none` disables all checks; remove it, or the other checks");
+        }
+        read_check(service, check, &one, errors);
+        if (plan.listens) {
+            plan = hm_check_plan_copy(&one);
+        } else {
+            hm_check_plan_append(&plan, hm_check_plan_copy(&one));
+        }
+    }
+    return plan;
+}
+
+void hm_check_plan_append(struct hm_check_plan *plan, struct hm_check_plan more)
+{
+    while (plan->next) {
+        plan = plan->next;
+    }
+    plan->next = hm_alloc(1, sizeof *plan->next);
+    *plan->next = more;
+}
+
+bool hm_check_plan_has_command(const struct hm_check_plan *plan)
+{
+    return plan && (plan->command || hm_check_plan_has_command(plan->next));
 }
 
 struct hm_check_plan hm_check_plan_copy(const struct hm_check_plan *plan)

@@ -33,9 +33,11 @@ struct hm_check_plan {
 
 /* The setting `check` of a service. */
 extern const struct hm_conf_schema hm_check_schema;
-/* Reads a plan from a service's configuration section. The plan borrows the section's strings. */
-void hm_check_plan_read(const struct hm_conf_node *service, struct hm_check_plan *out,
-                        struct hm_conf_errors *errors);
+/* Reads a plan from a service's configuration section, without the item `skipped` of `check`, which
+ * may be NULL. Free the plan with hm_check_plan_fini. */
+struct hm_check_plan hm_check_plan_read(const struct hm_conf_node *service,
+                                        const struct hm_conf_node *skipped,
+                                        struct hm_conf_errors *errors);
 /* Builds the plan of an announced service from its tags (core/service/tags/check_tag.h). `host` is
  * the HTTP Host header, or NULL. Free the plan with hm_check_plan_fini. */
 struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, const char *host);
@@ -43,6 +45,9 @@ struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, con
 struct hm_check_plan hm_check_plan_default(void);
 /* Adds the default check, of the port, unless the plan already runs that check. */
 void hm_check_plan_add_port_check(struct hm_check_plan *plan);
+/* Adds the checks of `more`, and takes ownership of them. */
+void hm_check_plan_append(struct hm_check_plan *plan, struct hm_check_plan more);
+[[nodiscard]] bool hm_check_plan_has_command(const struct hm_check_plan *plan);
 /* Returns a deep copy of a plan. Free it with hm_check_plan_fini. */
 struct hm_check_plan hm_check_plan_copy(const struct hm_check_plan *plan);
 void hm_check_plan_fini(struct hm_check_plan *plan);

@@ -24,18 +24,23 @@
 
 /* ---- authorization ---- */
 
-/* Returns the requested command if it is the configured check of that service, or else NULL. */
+/* Returns the requested command if it is a configured check of that service, or else NULL. */
 static const char *find_command(const struct hm_settings *settings,
                                 const struct hm_check_run *request)
 {
     const struct hm_conf_node *service = hm_conf_first(settings->root, "services");
     for (; service; service = service->next) {
         const char *name = hm_conf_text(service, "name");
-        const char *command = hm_conf_text(hm_conf_get(service, "check"), "command");
-        if (name && command && hm_name_is(&request->service, name) &&
-            hm_conf_integer(service, "port") == request->addr.port &&
-            strncmp(command, request->command, sizeof request->command) == 0) {
-            return command;
+        if (!name || !hm_name_is(&request->service, name) ||
+            hm_conf_integer(service, "port") != request->addr.port) {
+            continue;
+        }
+        for (const struct hm_conf_node *check = hm_conf_first(service, "check"); check;
+             check = check->next) {
+            const char *command = hm_conf_text(check, "command");
+            if (command && strncmp(command, request->command, sizeof request->command) == 0) {
+                return command;
+            }
         }
     }
     return NULL;
