@@ -86,6 +86,7 @@ nav:
           - WireGuard or Tailscale: how-to/wireguard.md
           - systemd: how-to/systemd.md
           - apt repository: how-to/apt-repository.md
+          - Keep a cluster in Git: how-to/cluster-in-git.md
           - Ansible: how-to/ansible.md
           - Run in a container: how-to/run-in-a-container.md
           - nginx in a container: how-to/nginx-in-a-container.md

@@ -26,7 +26,7 @@ EXIT_STATUS = {
 ABOUT_SETTINGS = """\
 A node is configured with a YAML file. `hivemind init` and `hivemind join` write `/etc/hivemind/hivemind.yaml`; \
 `hivemind run -c FILE` uses a different file. The files `conf.d/*.yaml` in the same directory are also part of the configuration.
-`hivemind check-config FILE` lists all errors. A reload (`systemctl reload hivemind`, or SIGHUP) reads the files again and applies \
+`hivemind check-config FILE` lists all errors. A reload (`hivemind reload`, or `systemctl reload hivemind`) reads the files again and applies \
 the changes that do not require a restart. The reload fails if other changes remain. If a file is invalid, nothing is changed."""
 EXAMPLE = """\
 key_file: /etc/hivemind/cluster.key

@@ -35,7 +35,7 @@ from model_rules import PUBLIC, Declaration, Registration, Route
 
 # The options of `announce` that affect neither routing nor access.
 # --files, --spa and --to only put a block of nginx behind the port; test_static_files.py and test_relays.py cover the blocks.
-IRRELEVANT_OPTIONS = {"--files", "--spa", "--to", "--help", "--socket", "--timeout", "--usage", "--version"}
+IRRELEVANT_OPTIONS = {"--files", "--spa", "--php", "--hide", "--to", "--help", "--socket", "--timeout", "--usage", "--version"}
 REPEATED, FLAG = {"action": "append", "default": []}, {"action": "store_true"}
 ANNOUNCE_OPTIONS = {
     "--vhost": REPEATED, "--tag": REPEATED, "--internal": FLAG, "--force": FLAG,

@@ -1,5 +1,6 @@
 """Entries of `services` with `files` or `to`, and `hivemind reload`, which derives their blocks."""
 
+import collections
 import contextlib
 import http.server
 import json
@@ -7,11 +8,13 @@ import os
 import re
 import signal
 import threading
+import time
 
 import pytest
 
 from block_machine import is_open, start_machine
 from cluster import until
+from speed_goals import report_speed
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
 
@@ -299,3 +302,26 @@ def test_a_change_that_needs_a_restart_still_writes_the_blocks(machine):
         assert not is_open(8312) and not machine.node.json("services", "late")
     finally:
         machine.node.file.write_text(config)
+
+
+@pytest.mark.timed
+def test_the_time_of_a_reload_with_many_blocks(machine):
+    def time_reload():
+        started_s = time.monotonic()
+        results = collections.Counter(reload(machine).values())
+        return results, time.monotonic() - started_s
+
+    site = create_site(machine, "many")
+    entries = [{"name": f"many-{number}", "port": 8400 + number, "files": site} for number in range(100)]
+    define(machine, *entries)
+    assert time_reload()[0] == {"written": 100}
+    reloads = machine.count_reloads()
+    results, seconds = time_reload()
+    assert results == {"unchanged": 100} and machine.count_reloads() == reloads
+    report_speed("a reload with 100 unchanged blocks", seconds, 0.3)
+
+    entries[0]["spa"] = True
+    define(machine, *entries)
+    results, seconds = time_reload()
+    assert results == {"unchanged": 99, "written": 1} and machine.count_reloads() == reloads + 1
+    report_speed("a reload with one changed block of 100", seconds, 1)

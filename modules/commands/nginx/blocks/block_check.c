@@ -135,7 +135,14 @@ static void append_block_options(const struct hm_block_file *file, struct hm_buf
     const struct hm_nginx_directive *server = hm_nginx_find_block(&config, "server");
     if (file->kind == HM_BLOCK_FILES) {
         hm_buf_append_text(out, " --files ");
-        hm_text_put_word(out, find_argument(server, "root"));
+        HM_LOCAL(hm_buf, directory);
+        for (const char *at = find_argument(server, "root"); *at; at++) {
+            if (*at == '\\' && at[1]) { /* the reader keeps the escapes of quotes and backslashes */
+                at++;
+            }
+            hm_put_u8(&directory, (uint8_t)*at);
+        }
+        hm_text_put_word(out, hm_buf_text(&directory));
     }
     EACH_DIRECTIVE(server, location) {
         const char *target = strstr(find_argument(location->children, "proxy_pass"), "://");

@@ -1,0 +1,7 @@
+# The sites of the cluster. This is not a node's configuration: apply-cluster.sh applies it.
+sites:
+  - name: app.corp.internal
+    service: app
+    allow: any
+    routes: [{prefix: /api, service: api}]
+  - {name: films.corp.internal, service: films, allow: [private]}
