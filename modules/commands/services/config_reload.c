@@ -237,6 +237,28 @@ void hm_config_reload_select_blocks(struct hm_config_reload *reload, struct hm_c
     }
 }
 
+bool hm_config_concerns_blocks(const char *file)
+{
+    HM_LOCAL(hm_config_reload, reload);
+    HM_LOCAL(hm_buf, error);
+    HM_LOCAL(hm_conf_errors, reported);
+    reload.loader.ignores_configured_paths = true;
+    if (hm_settings_read(file, &reload.loader, &reload.settings, &error) != HM_OK) {
+        return true;
+    }
+    hm_service_entries_read(reload.settings.root, &reload.entries, &reported);
+    if (HM_FIND(reload.entries.items, reload.entries.count, entry,
+                entry->block.kind != HM_BLOCK_NONE)) {
+        return true;
+    }
+    const struct hm_block_hooks *hooks = hm_find_block_hooks();
+    reload.sync.owner = (struct hm_block_owner){file, "", 0};
+    if (hooks) {
+        hooks->write_blocks(&reload.sync);
+    }
+    return reload.sync.outcome_count > 0;
+}
+
 static bool have_proxies_confirmed(const struct hm_change_report *report)
 {
     return report->status != HM_NOT_COMMITTED &&

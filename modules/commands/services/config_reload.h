@@ -25,6 +25,10 @@ struct hm_config_reload {
     struct hm_block_sync sync;
 };
 
+/* Returns false if the configuration `file` is valid and defines no block, and nginx has no block
+ * from an earlier definition. Takes no lock, and prints nothing. */
+[[nodiscard]] bool hm_config_concerns_blocks(const char *file);
+
 /* Takes the lock, as root. `file` is the absolute path of the configuration of `node`, which must
  * outlive `reload`. */
 [[nodiscard]] int hm_config_reload_begin(struct hm_config_reload *reload, const char *file,

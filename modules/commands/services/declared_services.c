@@ -125,8 +125,8 @@ static bool has_command(const struct hm_service_entry *entry, const char *wanted
     return false;
 }
 
-static bool satisfies(const struct hm_service_entry *entry,
-                      const struct hm_declared_service *service)
+static bool satisfies_announcement(const struct hm_service_entry *entry,
+                                   const struct hm_declared_service *service)
 {
     const struct hm_announce *announce = service->announce;
     char tag[HM_TAG_BYTES_MAX + 1];
@@ -290,7 +290,7 @@ static int write_entry(struct hm_declaration *declaration,
     const struct hm_service_entry *entry =
         hm_service_entries_find(&reload->entries, &announce->service, announce->port);
     if (entry && !entry->is_generated) {
-        if (satisfies(entry, service)) {
+        if (satisfies_announcement(entry, service)) {
             return EXIT_OK;
         }
         hm_print_error(

@@ -157,7 +157,7 @@ static void print_changes(const struct hm_config_reload *reload)
 
 static int apply_files(struct hm_invocation *invocation, struct hm_config_reload *reload)
 {
-    const bool needs_blocks = hm_invocation_option(invocation, KEY_IF_BLOCKS) != nullptr;
+    const bool is_quiet = hm_invocation_option(invocation, KEY_IF_BLOCKS) != nullptr;
     int code = hm_config_reload_read(reload);
     if (code == EXIT_OK) {
         code = hm_config_reload_consult_node(reload);
@@ -166,9 +166,6 @@ static int apply_files(struct hm_invocation *invocation, struct hm_config_reload
         return code;
     }
     hm_config_reload_write_blocks(reload);
-    if (needs_blocks && reload->sync.outcome_count == 0) {
-        return EXIT_OK;
-    }
     code = hm_config_reload_signal_node(reload);
     const bool has_reloaded_node = reload->node && code == EXIT_OK;
     if (code == EXIT_OK) {
@@ -179,7 +176,7 @@ static int apply_files(struct hm_invocation *invocation, struct hm_config_reload
     } else {
         print_changes(reload);
     }
-    if (!invocation->options.json && !needs_blocks && code == EXIT_OK) {
+    if (!invocation->options.json && !is_quiet && code == EXIT_OK) {
         printf("%s: %s\n", reload->file,
                reload->node ? "reloaded"
                             : "the node is not running, and reads the file at its start");
@@ -205,11 +202,12 @@ static int run_reload(struct hm_invocation *invocation)
     bool is_running = false;
     HM_LOCAL(hm_config_reload, reload);
     int code = find_node(invocation, file, &is_running);
-    if (code == EXIT_OK) {
+    if (code == EXIT_OK &&
+        (!hm_invocation_option(invocation, KEY_IF_BLOCKS) || hm_config_concerns_blocks(file))) {
         code = hm_config_reload_begin(&reload, file, is_running ? &invocation->client : nullptr);
-    }
-    if (code == EXIT_OK) {
-        code = apply_files(invocation, &reload);
+        if (code == EXIT_OK) {
+            code = apply_files(invocation, &reload);
+        }
     }
     if (is_running) {
         hm_client_close(&invocation->client);

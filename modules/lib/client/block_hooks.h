@@ -43,7 +43,9 @@ struct hm_block_sync {
     const struct hm_service_entries *entries;
     /* This entry also fails if nginx does not run, or cannot read the directory. May be nullptr. */
     const struct hm_service_entry *announced;
-    /* The blocks of release 3.0 with this service, and this port unless it is 0, are deleted. */
+    /* The blocks of release 3.0 with this service, and this port unless it is 0, are deleted.
+     * Without `entries`, this also selects the blocks that had a definition, and an empty name
+     * selects all of those. */
     struct hm_name withdrawn;
     uint16_t withdrawn_port;
     const struct hm_host_ports *published; /* the current instances of the node */

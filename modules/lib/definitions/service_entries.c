@@ -155,8 +155,8 @@ static struct hm_service_entry read_entry(const struct hm_conf_node *node, struc
 
 /* ---- the list ---- */
 
-static bool defines(const struct hm_service_entry *entry, const struct hm_name *service,
-                    uint16_t port)
+static bool defines_instance(const struct hm_service_entry *entry, const struct hm_name *service,
+                             uint16_t port)
 {
     if (entry->service.port != port || !hm_name_equal_nocase(&entry->service.name, service)) {
         return false;
@@ -175,9 +175,9 @@ void hm_service_entries_read(const struct hm_conf_node *root, struct hm_service_
     HM_EACH(out->items, out->count, entry) {
         const struct hm_service *service = &entry->service;
         entry->is_superseded =
-            entry->is_generated && defines(entry, &service->name, service->port) &&
+            entry->is_generated && defines_instance(entry, &service->name, service->port) &&
             HM_FIND(out->items, out->count, other,
-                    !other->is_generated && defines(other, &service->name, service->port));
+                    !other->is_generated && defines_instance(other, &service->name, service->port));
     }
 }
 
@@ -185,7 +185,7 @@ const struct hm_service_entry *hm_service_entries_find(const struct hm_service_e
                                                        const struct hm_name *service, uint16_t port)
 {
     return HM_FIND(entries->items, entries->count, entry,
-                   !entry->is_superseded && defines(entry, service, port));
+                   !entry->is_superseded && defines_instance(entry, service, port));
 }
 
 void hm_service_entries_fini(struct hm_service_entries *entries)

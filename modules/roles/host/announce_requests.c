@@ -13,6 +13,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define HM_HOST_WEIGHT_DEFAULT 100u
+
 /* Completes a request with an error status and message. */
 __attribute__((format(printf, 4, 5))) static enum hm_status
 refuse(struct hm_host *host, const struct hm_host_request *request, enum hm_status status,

@@ -5,8 +5,6 @@
 #include "modules/roles/host/health_checks/check.h"
 #include "modules/roles/host/port_history.h"
 
-#define HM_HOST_WEIGHT_DEFAULT 100u
-
 enum hm_container_crash : uint8_t {
     HM_CRASH_NONE,
     HM_CRASH_OPEN,     /* the container has crashed */

@@ -49,7 +49,7 @@ TEST(test_the_host_example_is_parsed, set_up, tear_down)
     assert_false(hm_conf_is_set(service, "weight"));
     assert_string_equal(hm_conf_first(service, "vhosts")->text, "shop.corp.internal");
     assert_null(hm_conf_first(service, "tags"));
-    const struct hm_conf_node *check = hm_conf_get(service, "check");
+    const struct hm_conf_node *check = hm_conf_first(service, "check");
     assert_true(hm_conf_is_set(service, "check"));
     assert_string_equal(hm_conf_text(check, "http"), "/health");
     assert_false(hm_conf_is_set(check, "tcp"));
@@ -173,7 +173,7 @@ TEST(test_typed_values_are_parsed, set_up, tear_down)
                  durations[i].text);
         struct hm_conf *conf = parse(*test_state, text);
         const struct hm_conf_node *service = hm_conf_first(hm_conf_root(conf), "services");
-        assert_int_equal(hm_conf_duration(hm_conf_get(service, "check"), "interval"),
+        assert_int_equal(hm_conf_duration(hm_conf_first(service, "check"), "interval"),
                          durations[i].ms);
         hm_conf_free(conf);
     }

@@ -70,9 +70,10 @@ TEST(test_key_errors_are_reported_with_a_fix, set_up, tear_down)
          "    xyz: 1\n",
          "a.yaml:6:5: unknown key 'prot' in services: did you mean 'port'?\n"
          "a.yaml:7:5: unknown key 'vhost' in services: did you mean 'vhosts'?\n"
-         "a.yaml:8:5: unknown key 'xyz' in services: valid keys are name, port, address, weight, "
+         "a.yaml:8:5: unknown key 'xyz' in services: valid keys are name, port, files, spa, php, "
+         "hide, to, address, weight, "
          "tags, "
-         "vhosts, sticky, sticky_cookie, backend_https, backup, udp, check\n"},
+         "vhosts, internal, sticky, sticky_cookie, backend_https, backup, udp, check\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
          "services:\n"
@@ -86,7 +87,8 @@ TEST(test_key_errors_are_reported_with_a_fix, set_up, tear_down)
          "a.yaml:4:5: this entry of 'services' needs the key 'name' (service name; all instances "
          "of "
          "a service use the same name)\n"
-         "a.yaml:7:5: 'check' needs one of these keys: tcp, http, https, grpc, command, none\n"
+         "a.yaml:7:12: this entry of 'check' needs one of these keys: tcp, http, https, grpc, "
+         "command, none\n"
          "a.yaml:10:23: 'http' and 'tcp' are mutually exclusive: set only one of them\n"},
         {"key_file: /k\n"
          "roles: [host]\n"

@@ -12,7 +12,7 @@ bool hm_block_is_obsolete(const struct hm_block_file *file, const struct hm_bloc
     if (entry && entry->block.kind != HM_BLOCK_NONE) {
         return false;
     }
-    if (sync->entries && file->config_file[0]) {
+    if (file->config_file[0] && (sync->entries || sync->withdrawn.size == 0)) {
         return true;
     }
     return !entry && hm_name_equal_nocase(&file->service, &sync->withdrawn) &&

@@ -3,7 +3,6 @@
 import contextlib
 import json
 import shlex
-import signal
 import socket
 import subprocess
 
@@ -85,13 +84,9 @@ def test_check_commands_combine_with_other_checks():
         port = serve_plain()
         checks = {"passes": ["tcp", f"http://{NAME}/health", "exit 0 # it's fine", "true"], "bad-page": ["/missing", "true"],
                   "bad-first": ["false", "true"], "bad-last": ["tcp", "exit 0", "false"]}
-        services = "services:\n"
         for name, values in checks.items():
-            refusal = node.cli("announce", name, port, *(f"--check={value}" for value in values))
-            services += refusal.stderr.split("services:\n")[1]
-        node.stop()
-        node.file.write_text(node.text + services)
-        until("the node is healthy", node.start().is_healthy)
+            done = node.cli("announce", name, port, *(f"--check={value}" for value in values))
+            assert done.returncode == 0, done
         expect_report(node, "undrain passes --wait-healthy", "OK")
         for name in "bad-page", "bad-first", "bad-last":
             expect_report(node, f"undrain {name}", "NOT_READY", "status")
@@ -209,13 +204,9 @@ def test_a_replacement_reports_the_settings_that_it_drops():
 
 
 def test_a_check_command_reports_the_dropped_ttl():
-    """Takes the steps of `announce --check COMMAND`, which requires systemd."""
     with single_node() as node:
         assert node.cli("announce", "shop", 8080, "--ttl", "600s").returncode == 0
-        node.file.write_text(node.file.read_text() + "services: [{name: shop, port: 8080, check: {command: 'true'}}]\n")
-        node.process.send_signal(signal.SIGHUP)
-        until("the configuration has replaced the announcement", lambda: node.logged("already registered by"))
-        assert "has lost --ttl 600s" in node.cli("announce", "shop", 8080).stderr
+        assert "has lost --ttl 600s" in node.cli("announce", "shop", 8080, "--check", "true").stderr
         assert "--ttl" not in node.cli("announce", "shop", 8080).stderr
 
 

@@ -118,11 +118,12 @@ def test_the_default_check_detects_a_closed_port():
         assert instance(control, "other")["served"]
 
 
-def test_announce_prints_the_configuration_for_a_check_command_without_a_unit():
+def test_announce_prints_the_configuration_for_a_check_command_that_it_may_not_add():
     """Commands are in its configuration alone: `announce` shows the lines."""
     with Cluster() as cluster:
         node = cluster.add("a", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n").start()
         until("it is healthy", node.is_healthy)
+        node.file.chmod(0o666)
         done = node.cli("announce", "web", 80, "--tag=a", "--check=pg_isready -q")
         assert done.returncode == 2 and done.stderr.endswith(
             ":\nservices:\n  - name: web\n    port: 80\n    tags:\n      - a\n    check:\n"

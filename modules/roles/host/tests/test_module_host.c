@@ -546,7 +546,7 @@ TEST(every_configuration_error_is_reported)
     hm_conf_errors_print(&errors, &reported);
     assert_string_equal(
         fixture_text(&reported),
-        "a.yaml:5:22: the check has no type; set tcp: true, http, https, grpc: true or command, or "
+        "a.yaml:5:29: the check has no type; set tcp: true, http, https, grpc: true or command, or "
         "remove the "
         "check\n"
         "a.yaml:6:3: service 'a' on port 2 is already declared in a.yaml:4; remove one of the "
