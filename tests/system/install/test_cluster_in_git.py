@@ -57,6 +57,10 @@ def await_sites(host):
     until(f"{host.name} serves the sites", lambda: (fetch(host, "app", "/users/1"), fetch(host, "app", "/api/")) == ("app", "api"), SETTLE_S)
 
 
+def await_check_command(host):
+    until("the check command of a relay passes", lambda: " passing " in host.run("hivemind services tool", check=False).stdout, SETTLE_S)
+
+
 def create_cluster(hosts):
     (bootstrap,), (join,) = read_blocks(TUTORIAL, "Step 1: Bootstrap the cluster"), read_blocks(TUTORIAL, "Step 2: Join the other machines")
     with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -126,7 +130,8 @@ def test_blocks_of_the_previous_release_survive_an_upgrade_and_its_rollback():
         deploy_applications(host)
         host.run("""set -e; hivemind init --zone corp.internal
             hivemind announce app 8081 --files /srv/app/current --spa
-            hivemind announce api 8082 --to 127.0.0.1:3000 --check true""", timeout=120)
+            hivemind announce api 8082 --to 127.0.0.1:3000 --check /health
+            hivemind announce tool 8084 --to 127.0.0.1:3000 --check true""", timeout=120)
         host.run("hivemind site apply -", text="sites: [{name: app.corp.internal, service: app, allow: any, routes: [{prefix: /api, service: api}]}]")
         await_sites(host)
         read_files = "cat /etc/nginx/conf.d/hivemind-files-* /etc/hivemind/conf.d/announced-*"
@@ -145,6 +150,7 @@ def test_blocks_of_the_previous_release_survive_an_upgrade_and_its_rollback():
             assert read_status(host)["release"] != previous_release.VERSION
             host.run("systemctl reload hivemind")
             assert host.run(read_files).stdout == files
+            await_check_command(host)
             report = host.run("hivemind doctor").stdout
             assert "hivemind announce app 8081 --files /srv/app/current --spa" in report and "--to 127.0.0.1:3000 --check true" in report, report
             host.run("hivemind announce docs 8083 --files /srv/app/current && hivemind withdraw docs")
@@ -157,7 +163,9 @@ def test_blocks_of_the_previous_release_survive_an_upgrade_and_its_rollback():
         assert client.count and not client.failures, client.summarize()
 
         run_block(upgrade, host)
+        await_check_command(host)
         for command in re.findall("run as root: (.*)", host.run("hivemind doctor").stdout):
             host.run(command)
-        assert host.run("grep -l '^#config' /etc/nginx/conf.d/hivemind-files-* | wc -l").stdout == "2\n"
+        assert host.run("grep -l '^#config' /etc/nginx/conf.d/hivemind-files-* | wc -l").stdout == "3\n"
         await_sites(host)
+        await_check_command(host)

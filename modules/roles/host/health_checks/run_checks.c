@@ -7,6 +7,7 @@
 #include "core/io/os/interface_addresses.h"
 #include "core/plugin_host/command_line/cli.h"
 #include "core/plugin_host/loading/settings_reader.h"
+#include "core/service/tags/relay_tag.h"
 #include "modules/roles/host/health_checks/check_run.h"
 
 #include <fcntl.h>
@@ -24,6 +25,25 @@
 
 /* ---- authorization ---- */
 
+/* The checks of a relay test its target. Release 3.0 has written that target as a tag. */
+static int64_t find_checked_port(const struct hm_conf_node *service,
+                                 const struct hm_conf_node *check)
+{
+    if (hm_conf_is_set(check, "port")) {
+        return hm_conf_integer(check, "port");
+    }
+    const char *to = hm_conf_text(service, "to");
+    for (const struct hm_conf_node *tag = hm_conf_first(service, "tags"); tag && !to;
+         tag = tag->next) {
+        if (strncmp(tag->text, HM_RELAY_TAG, strlen(HM_RELAY_TAG)) == 0) {
+            to = tag->text + strlen(HM_RELAY_TAG);
+        }
+    }
+    struct hm_addr target;
+    return to && hm_relay_target_parse(to, &target) ? target.port
+                                                    : hm_conf_integer(service, "port");
+}
+
 /* Returns the requested command if it is a configured check of that service, or else NULL. */
 static const char *find_command(const struct hm_settings *settings,
                                 const struct hm_check_run *request)
@@ -31,14 +51,14 @@ static const char *find_command(const struct hm_settings *settings,
     const struct hm_conf_node *service = hm_conf_first(settings->root, "services");
     for (; service; service = service->next) {
         const char *name = hm_conf_text(service, "name");
-        if (!name || !hm_name_is(&request->service, name) ||
-            hm_conf_integer(service, "port") != request->addr.port) {
+        if (!name || !hm_name_is(&request->service, name)) {
             continue;
         }
         for (const struct hm_conf_node *check = hm_conf_first(service, "check"); check;
              check = check->next) {
             const char *command = hm_conf_text(check, "command");
-            if (command && strncmp(command, request->command, sizeof request->command) == 0) {
+            if (command && find_checked_port(service, check) == request->addr.port &&
+                strncmp(command, request->command, sizeof request->command) == 0) {
                 return command;
             }
         }
