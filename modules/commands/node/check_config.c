@@ -338,7 +338,7 @@ static int run_check_config(struct hm_invocation *invocation)
 const struct hm_command hm_command_check_config = {
     .name = "check-config",
     .words = "[FILE]",
-    .help = "check a configuration for errors",
+    .help = "validate a configuration",
     .doc = "Check a configuration file (default: " HM_SETUP_FILE
            ") and list all errors with file, line and column. Also check the key file and, before "
            "the node's first start, the token file. If other configuration files in the same "

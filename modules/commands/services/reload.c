@@ -217,7 +217,7 @@ static int run_reload(struct hm_invocation *invocation)
 
 const struct hm_command hm_command_reload = {
     .name = "reload",
-    .help = "apply the configuration files of this machine",
+    .help = "apply the configuration",
     .doc = "Apply the configuration files of this machine (root only). Write the nginx `server` "
            "blocks of the services with `files` or `to`, reload the node, and delete the blocks of "
            "removed services. nginx is reloaded only if a block changes.\vThe exit code is 2 if "

@@ -26,7 +26,7 @@ from paths import ROOT
 
 # Every group of commands, by the words that lead to it, and what is in it.
 GROUPS = {
-    (): ["init", "join", "token", "announce", "withdraw", "site", "password", "https", "dns", "split", "pause", "resume", "drain", "undrain",
+    (): ["init", "join", "token", "announce", "withdraw", "reload", "site", "password", "https", "dns", "split", "pause", "resume", "drain", "undrain",
          "status", "doctor", "services",
          "members", "traffic", "events", "metrics", "role", "upgrade", "backup", "restore", "control", "leave", "forget", "allow", "revoke",
          "keygen", "rotate-keys", "run", "check-config", "dev", "emit", "log", "schema", "protocol", "version", "dc", "http", "names",

@@ -90,6 +90,8 @@ def test_the_directory_of_the_guide_is_applied_twice():
 
         for host in hosts:
             deploy_applications(host)
+            # The test machines install no documentation.
+            host.run("dpkg-deb --fsys-tarfile /srv/packages/hivemind_*.deb | tar -x -C / ./usr/share/doc/hivemind/conf.examples")
             run_block(copy, host)
             host.run(rf"cd /root/cluster && sed -i 's/10\.0\.0\.50/{machine.GATEWAY}/; s/10\.0\.0\./10.9.0./' *.sh *.zone conf.d/*")
         apply_directory()
