@@ -643,9 +643,7 @@ static int announce_instance(struct hm_invocation *invocation)
 
 static int run_announce(struct hm_invocation *invocation)
 {
-    struct arguments *own = invocation->own;
-    HM_LOCAL(hm_arena, block_memory);
-    block_memory = own->block.arena;
+    const struct arguments *own = invocation->own;
     if (hm_invocation_option(invocation, KEY_LABEL)) {
         return write_label(own);
     }

@@ -3,6 +3,7 @@
 #include "core/service/tags/relay_tag.h"
 #include "modules/lib/definitions/service_entries.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -42,17 +43,39 @@ static bool has_index(const char *directory)
     return lstat(hm_buf_text(&path), &about) == 0 && S_ISREG(about.st_mode);
 }
 
+static void copy_path(struct hm_block_options *options, const char **path, size_t *used_count)
+{
+    if (*path) {
+        char *copy = options->paths[(*used_count)++];
+        (void)snprintf(copy, sizeof *options->paths, "%s", *path);
+        *path = copy;
+    }
+}
+
+/* A command has no destructor, so its options cannot keep an arena. */
+static void copy_paths(struct hm_block_options *options)
+{
+    struct hm_block_definition *block = &options->definition;
+    size_t used_count = 0;
+    copy_path(options, &block->directory, &used_count);
+    copy_path(options, &block->php_socket, &used_count);
+    copy_path(options, &block->target_socket, &used_count);
+    HM_EACH(block->hidden, block->hidden_count, path) {
+        copy_path(options, path, &used_count);
+    }
+}
+
 void hm_block_options_read(const struct hm_invocation *invocation, struct argp_state *state,
                            struct hm_announce *announce, struct hm_block_options *options)
 {
-    struct hm_arena *arena = &options->arena;
+    HM_LOCAL(hm_arena, arena);
     const char *php = hm_invocation_option(invocation, HM_KEY_PHP);
     const struct hm_block_settings settings = {
         .are_options = true,
-        .files = make_absolute(hm_invocation_option(invocation, HM_KEY_FILES), "", arena),
-        .php = make_absolute(php, "", arena),
+        .files = make_absolute(hm_invocation_option(invocation, HM_KEY_FILES), "", &arena),
+        .php = make_absolute(php, "", &arena),
         .to = make_absolute(hm_invocation_option(invocation, HM_KEY_TO), HM_RELAY_TO_SOCKET ":",
-                            arena),
+                            &arena),
         .is_spa = hm_invocation_option(invocation, HM_KEY_SPA) != nullptr,
         .hide = options->hide,
         .hide_count = options->hide_count};
@@ -62,11 +85,12 @@ void hm_block_options_read(const struct hm_invocation *invocation, struct argp_s
                                  .tags_count = announce->tags_count};
     struct hm_block_definition *block = &options->definition;
     HM_LOCAL(hm_buf, why);
-    if (!hm_block_settings_read(&settings, &service, arena, block, &why)) {
+    if (!hm_block_settings_read(&settings, &service, &arena, block, &why)) {
         argp_error(state, "%s", hm_buf_text(&why));
         return;
     }
     announce->tags_count = service.tags_count;
+    copy_paths(options);
     if (block->kind != HM_BLOCK_NONE && announce->ttl_s) {
         argp_error(state,
                    "%s cannot be combined with --ttl, because a block of nginx does not expire. "

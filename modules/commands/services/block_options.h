@@ -2,7 +2,7 @@
 #pragma once
 
 #include "core/plugin_host/command_line/cli.h"
-#include "core/service/block_definition.h"
+#include "modules/lib/definitions/block_settings.h"
 
 enum { HM_KEY_FILES = 0x2e0, HM_KEY_SPA, HM_KEY_TO, HM_KEY_PHP, HM_KEY_HIDE };
 
@@ -28,12 +28,12 @@ enum { HM_KEY_FILES = 0x2e0, HM_KEY_SPA, HM_KEY_TO, HM_KEY_PHP, HM_KEY_HIDE };
      "nginx of this machine (root only). Only this machine and the nginx nodes can use PORT. "   \
      "Health checks test the application"}
 
-/* All zero: empty. */
 struct hm_block_options {
     const char *hide[HM_BLOCK_HIDDEN_MAX]; /* the values of --hide */
     size_t hide_count;
     struct hm_block_definition definition;
-    struct hm_arena arena; /* the memory of `definition`; the command frees it */
+    /* The strings of `definition`: a directory, a socket and the hidden paths. */
+    char paths[HM_BLOCK_HIDDEN_MAX + 2][HM_BLOCK_PATH_BYTES_MAX + 1];
 };
 
 /* For the `option` function of `announce`. */

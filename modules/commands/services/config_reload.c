@@ -5,6 +5,7 @@
 #include "core/io/machine/systemd.h"
 #include "core/io/os/text_file.h"
 #include "core/plugin_host/loading/node_paths.h"
+#include "core/service/tags/relay_tag.h"
 #include "core/wire/instance_state_requests.h"
 #include "modules/lib/client/config_trust.h"
 #include "modules/lib/client/reload_lock.h"
@@ -26,6 +27,7 @@ static constexpr uint32_t read_ms_max = 30'000;
 /* Added to a timeout for which the node itself waits. */
 static constexpr uint32_t reply_ms = 2000;
 static constexpr int poll_ms = 5;
+static constexpr uint16_t suggested_port_min = 8081;
 
 const struct hm_block_hooks *hm_find_block_hooks()
 {
@@ -131,6 +133,43 @@ static pid_t node_pid(const struct hm_config_reload *reload)
     return reload->node ? hm_control_listener_pid(&reload->node->control) : 0;
 }
 
+static bool is_port_free(const struct hm_conf_node *entries, uint16_t port)
+{
+    for (const struct hm_conf_node *entry = entries; entry; entry = entry->next) {
+        const char *to = hm_conf_text(entry, "to");
+        struct hm_addr target;
+        if (hm_conf_integer(entry, "port") == port ||
+            (to && hm_relay_target_parse(to, &target) && target.port == port)) {
+            return false;
+        }
+    }
+    struct hm_port_owner owner;
+    return hm_port_owners(port, &owner, 1) == 0;
+}
+
+/* An allocated port would be state outside the files, so the operator chooses the port of a block.
+ */
+static void suggest_ports(const struct hm_config_reload *reload)
+{
+    HM_LOCAL(hm_settings, settings);
+    hm_settings_peek(reload->file, &reload->loader, &settings);
+    const struct hm_conf_node *list = hm_conf_child(settings.root, "services");
+    uint16_t port = suggested_port_min;
+    for (const struct hm_conf_node *entry = list ? list->first : nullptr; entry;
+         entry = entry->next) {
+        if (hm_conf_is_set(entry, "port") ||
+            !(hm_conf_is_set(entry, "files") || hm_conf_is_set(entry, "to"))) {
+            continue;
+        }
+        while (port < UINT16_MAX && !is_port_free(list->first, port)) {
+            port++;
+        }
+        (void)fprintf(stderr,
+                      "%s:%u: nginx needs a free port for this service, such as `port: %u`\n",
+                      entry->origin.file, entry->origin.line, port++);
+    }
+}
+
 int hm_config_reload_read(struct hm_config_reload *reload)
 {
     HM_LOCAL(hm_buf, error);
@@ -138,6 +177,7 @@ int hm_config_reload_read(struct hm_config_reload *reload)
     reset_pass(reload);
     if (hm_settings_read(reload->file, &reload->loader, &reload->settings, &error) != HM_OK) {
         (void)fputs(hm_buf_text(&error), stderr);
+        suggest_ports(reload);
         return EXIT_USAGE;
     }
     hm_service_entries_read(reload->settings.root, &reload->entries, &reported);

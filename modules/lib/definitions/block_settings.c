@@ -8,8 +8,6 @@
 
 #include <string.h>
 
-/* nginx reads a word of its configuration into 4 KiB, and quoting can double a path. */
-static constexpr size_t path_bytes_max = 1000;
 /* The size of sun_path, without its terminator. */
 static constexpr size_t socket_bytes_max = 107;
 
@@ -39,7 +37,8 @@ struct reader {
 static const char *read_path(const struct reader *reader, const char *name, const char *text)
 {
     size_t size = strlen(text);
-    if (size > path_bytes_max || !hm_utf8_is_plain(hm_bytes_of_text(text)) || strchr(text, '$')) {
+    if (size > HM_BLOCK_PATH_BYTES_MAX || !hm_utf8_is_plain(hm_bytes_of_text(text)) ||
+        strchr(text, '$')) {
         (void)refuse(reader,
                      "invalid %s: nginx cannot use a path that has `$` or a control character, is "
                      "not UTF-8, or is too long. Create a symbolic link, and name the link",

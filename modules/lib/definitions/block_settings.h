@@ -5,6 +5,9 @@
 #include "core/service/block_definition.h"
 #include "core/wire/message.h"
 
+/* nginx reads a word of its configuration into 4 KiB, and quoting can double a path. */
+constexpr size_t HM_BLOCK_PATH_BYTES_MAX = 1000;
+
 /* The values as the user has written them; nullptr: not set. */
 struct hm_block_settings {
     bool are_options; /* messages name options instead of keys */

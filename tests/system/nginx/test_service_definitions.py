@@ -95,6 +95,11 @@ def test_a_reload_makes_the_machine_match_its_files(machine):
         app["files"] = create_site(machine, "two")
         file = define(machine, {**app, "spaa": True})
         assert f"{file}:2:" in machine.run("reload", code=2).stderr
+        for text in "services: [1, [a], {port: x, files: 1}]", "services: text", "services: [{":
+            file.write_text(text)
+            assert str(file) in machine.run("reload", code=2).stderr
+        define(machine, entry("plain", 8081), {"name": "app", "files": "/srv"})
+        assert f"{file}:3: nginx needs a free port for this service, such as `port: 8082`" in machine.run("reload", code=2).stderr
         define(machine, app, {**tool, "spa": True})
         assert f"{file}:3:5: `to` cannot be combined with `spa`" in machine.run("reload", code=2).stderr
         assert (machine.count_reloads(), machine.get("app"), machine.get("tool")) == (reloads, "200 one", "200 application")
