@@ -2,7 +2,7 @@
 static_modules = static_library('hm_static_modules', 'modules.c', 'no_tls.c', 'linked_nghttp2.c', dependencies: nghttp2_headers,
   include_directories: [root, public_headers], build_by_default: false)
 module_support_libs = [role_support_lib, connection_probe_lib, dns_protocol_lib, machine_inspection_lib, nginx_config_lib, problems_lib,
-  diagnosis_lib, installer_lib, sites_lib, site_requests_lib]
+  definitions_lib, diagnosis_lib, installer_lib, sites_lib, site_requests_lib]
 static_libraries = [module_support_libs, dns_lib, names_lib, program_libs] + dns_plugin_libs
 foreach name, archive : module_libs
   static_libraries += archive

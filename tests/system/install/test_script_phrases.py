@@ -9,7 +9,7 @@ pytestmark = pytest.mark.quick
 
 DEFINITIONS = [
     "core/wire/legacy_phrases.h",
-    "modules/commands/node/check_config.c",
+    "modules/lib/client/restart_advice.c",
     "modules/roles/store/store_role.c",
 ]
 PATTERNS = {
