@@ -2,7 +2,7 @@
 
 #include "core/node/catalog/catalog.h"
 #include "core/service/availability_text.h"
-#include "core/service/tags/tags.h"
+#include "core/service/tags/relay_tag.h"
 
 bool hm_catalog_reaches(const struct hm_addr *own, const struct hm_addr *addr)
 {
@@ -65,6 +65,9 @@ void hm_catalog_instances_of(const struct hm_catalog_host *host, const struct hm
     struct hm_addr only = hm_tags_address(service->tags, service->tags_count);
     bool is_own = !hm_addr_is_none(&only);
     uint32_t count = is_own ? 0 : config->addresses_count;
+    if (count > 0 && hm_tags_have_block(service->tags, service->tags_count)) {
+        count = 0;
+    }
     for (uint32_t i = 0; i < count || i == 0; i++) {
         if (is_own) {
             instance.addr = only;

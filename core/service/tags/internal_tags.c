@@ -44,6 +44,8 @@ void hm_tags_describe_block(const struct hm_label *tags, uint32_t count, struct 
     const struct hm_addr target = hm_tags_relay_target(tags, count);
     if (!hm_addr_is_none(&target)) {
         hm_buf_printf(out, "relay to %s", HM_ADDR_TEXT(&target));
+    } else if (strcmp(hm_tags_relay_text(tags, count), HM_RELAY_TO_SOCKET) == 0) {
+        hm_buf_append_text(out, "relay to a Unix socket");
     } else if (hm_tags_have_files(tags, count)) {
         hm_buf_append_text(out, "files");
     }

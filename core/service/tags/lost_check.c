@@ -56,9 +56,10 @@ bool hm_service_has_unreplicated_check(const struct hm_service *service)
            (has_explicit_check && !hm_service_has_tag_check(service));
 }
 
-static bool is_set_by_files(const char *tag)
+static bool is_set_by_block(const char *tag)
 {
-    return strcmp(tag, HM_FILES_TAG) == 0 || strcmp(tag, HM_CHECK_TAG HM_BLOCK_READY_PATH) == 0;
+    return strcmp(tag, HM_FILES_TAG) == 0 || strcmp(tag, HM_RELAY_TAG HM_RELAY_TO_SOCKET) == 0 ||
+           strcmp(tag, HM_CHECK_TAG HM_BLOCK_READY_PATH) == 0;
 }
 
 void hm_service_write_announce_command(const struct hm_service *service, struct hm_buf *out)
@@ -85,19 +86,23 @@ void hm_service_write_announce_command(const struct hm_service *service, struct 
         hm_buf_printf(out, " --ttl=%us", ttl_s);
     }
     const bool has_files = hm_tags_have_files(plain.tags, plain.tags_count);
+    const bool has_socket =
+        strcmp(hm_tags_relay_text(plain.tags, plain.tags_count), HM_RELAY_TO_SOCKET) == 0;
     /* A check stays a tag, because --check would treat a program's path as a command. */
     for (uint32_t at = 0; hm_tags_next(plain.tags, plain.tags_count, &at, text);) {
-        if (strncmp(text, HM_RELAY_TAG, strlen(HM_RELAY_TAG)) == 0) {
-            hm_buf_append_text(out, " --to=");
-            hm_text_put_word(out, text + strlen(HM_RELAY_TAG));
-        } else if (!hm_lost_check_is_marker(text) && !(has_files && is_set_by_files(text))) {
-            hm_buf_append_text(out, " --tag=");
-            hm_text_put_word(out, text);
+        if (hm_lost_check_is_marker(text) || ((has_files || has_socket) && is_set_by_block(text))) {
+            continue;
         }
+        const bool is_relay = strncmp(text, HM_RELAY_TAG, strlen(HM_RELAY_TAG)) == 0;
+        hm_buf_append_text(out, is_relay ? " --to=" : " --tag=");
+        hm_text_put_word(out, is_relay ? text + strlen(HM_RELAY_TAG) : text);
     }
-    if (has_files) { /* only the machine's nginx block has the directory and --spa */
-        hm_buf_append_text(out, " --files DIR  # replace DIR with the directory, and add --spa for "
-                                "a single-page application");
+    /* Only the instance's machine has the paths, and the further options of a directory. */
+    if (has_files) {
+        hm_buf_append_text(out, " --files DIR  # replace DIR with the directory, and add any "
+                                "--spa, --php or --hide");
+    } else if (has_socket) {
+        hm_buf_append_text(out, " --to unix:PATH  # replace PATH with the socket");
     }
     hm_utf8_make_plain(out->data + start, out->size - start);
 }

@@ -1,5 +1,7 @@
 #include "core/service/tags/relay_tag.h"
 
+#include "core/service/tags/files_tag.h"
+
 #include <string.h>
 
 bool hm_relay_target_parse(const char *text, struct hm_addr *out)
@@ -18,6 +20,11 @@ const char *hm_tags_relay_text(const struct hm_label *tags, uint32_t count)
     const struct hm_label *found =
         HM_FIND(tags, count, tag, strncmp(tag->name.text, HM_RELAY_TAG, prefix_size) == 0);
     return found ? found->name.text + prefix_size : "";
+}
+
+bool hm_tags_have_block(const struct hm_label *tags, uint32_t count)
+{
+    return hm_tags_have_files(tags, count) || *hm_tags_relay_text(tags, count);
 }
 
 struct hm_addr hm_tags_relay_target(const struct hm_label *tags, uint32_t count)

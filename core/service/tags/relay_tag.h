@@ -6,6 +6,8 @@
 #include "core/service/tags/tags.h"
 
 #define HM_RELAY_TAG HM_RESERVED_TAG_PREFIX "to="
+/* The tag's value for a Unix socket, whose path stays on its machine. */
+#define HM_RELAY_TO_SOCKET "unix"
 
 /* Parses IP:PORT. Returns false, with `out` unchanged, unless the address is a loopback address and
  * the port is not 0. */
@@ -14,7 +16,13 @@
 /* Returns the value of the first HM_RELAY_TAG, borrowed from `tags`, or "" without such a tag. */
 [[nodiscard]] const char *hm_tags_relay_text(const struct hm_label *tags, uint32_t count);
 
-/* Returns the relay's target, or the zero address if the tag is missing or invalid. */
+/* Returns true if the nginx of the instance's machine provides the instance: a relay or a
+ * directory. Such an instance has only the member address of its host. The block admits only the
+ * member addresses of other nginx nodes, and a connection to another network would have another
+ * source. */
+[[nodiscard]] bool hm_tags_have_block(const struct hm_label *tags, uint32_t count);
+
+/* Returns the relay's target, or the zero address if the tag is missing or names no port. */
 [[nodiscard]] struct hm_addr hm_tags_relay_target(const struct hm_label *tags, uint32_t count);
 
 /* Returns the address at which the application of an instance listens, as seen from the instance's

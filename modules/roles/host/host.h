@@ -160,7 +160,7 @@ void hm_host_tick_health_waits(struct hm_host *host);
 hm_ms hm_host_health_waits_deadline(const struct hm_host *host);
 void hm_host_free_health_waits(struct hm_host *host);
 /* Returns the service's custom address, or else the host's first address, with the service's
- * port. */
+ * port. A service with a block has the member address (hm_tags_have_block). */
 struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service *service);
 [[nodiscard]] struct hm_application hm_host_application(const struct hm_host *host,
                                                         const struct hm_service *service);

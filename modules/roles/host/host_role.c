@@ -36,8 +36,9 @@ struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service 
 {
     struct hm_addr addr = hm_tags_address(service->tags, service->tags_count);
     if (hm_addr_is_none(&addr)) {
-        addr = host->settings.addresses_count ? host->settings.addresses[0].addr
-                                              : *hm_module_address(host->ctx);
+        const bool is_listed = host->settings.addresses_count > 0 &&
+                               !hm_tags_have_block(service->tags, service->tags_count);
+        addr = is_listed ? host->settings.addresses[0].addr : *hm_module_address(host->ctx);
     }
     addr.port = service->port;
     return addr;
