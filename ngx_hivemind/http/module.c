@@ -17,6 +17,7 @@
 #include "ngx_hivemind/http/status/readiness_page.h"
 #include "ngx_hivemind/http/status/status_page.h"
 #include "ngx_hivemind/http/upstream/backend_tls.h"
+#include "ngx_hivemind/http/upstream/block_upstreams.h"
 #include "ngx_hivemind/http/upstream/idle_sweep.h"
 #include "ngx_hivemind/http/upstream_directive.h"
 #include "ngx_hivemind/http/variables.h"
@@ -71,6 +72,7 @@ static ngx_int_t finish_configuration(ngx_conf_t *cf)
         ngx_http_hivemind_list_relays(cf, core) != NGX_OK) {
         return NGX_ERROR;
     }
+    ngx_http_hivemind_adopt_block_upstreams(core);
     return ngx_http_hivemind_check_upstreams(cf);
 }
 

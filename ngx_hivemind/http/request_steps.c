@@ -38,6 +38,7 @@
 #include "ngx_hivemind/http/site_steps/shared_caches.h"
 #include "ngx_hivemind/http/site_steps/size_limit.h"
 #include "ngx_hivemind/http/site_steps/suffix.h"
+#include "ngx_hivemind/http/upstream/transport_rules.h"
 #include "ngx_hivemind/http/upstream/upstream_request.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
@@ -70,6 +71,12 @@ static ngx_http_hivemind_site_step *const site_steps[] = {
     ngx_http_hivemind_apply_redirects,    /* redirect.c */
 };
 
+static ngx_int_t begin_transport(struct ngx_http_hivemind_upstream_request *request)
+{
+    ngx_http_hivemind_begin_transport(request->r, &request->transport, request->line_end);
+    return NGX_OK;
+}
+
 /* 2. The way to a backend, after nginx has built the request for an upstream with `hivemind`. A
  * request that has waited for its site repeats the route and the prefix (waiting_requests.c). */
 static ngx_int_t (*const upstream_steps[])(struct ngx_http_hivemind_upstream_request *request) = {
@@ -81,6 +88,7 @@ static ngx_int_t (*const upstream_steps[])(struct ngx_http_hivemind_upstream_req
     ngx_http_hivemind_read_tag_and_hash,         /* tag_and_hash.c */
     ngx_http_hivemind_classify_connection,       /* connection_reuse.c */
     ngx_http_hivemind_watch_framing,             /* response_framing.c */
+    begin_transport,                             /* upstream/transport_rules.c: in both hops */
     ngx_http_hivemind_detect_loop,               /* loop_detection.c */
     ngx_http_hivemind_attach_backend,            /* backend.c: an instance for each attempt */
 };

@@ -7,10 +7,15 @@
  * `satisfy any; deny all;`, which the module overrides for these peers. */
 #define HM_NGINX_GUARDED_NAME "hivemind.files"
 
+/* The block of a PHP application has this name in place of HM_NGINX_GUARDED_NAME. The module then
+ * also protects the directories that .htaccess denies. An older module cannot do that, and does not
+ * know the name, so it leaves `deny all` in force. */
+#define HM_NGINX_PHP_NAME "hivemind.php"
+
 /* The response header in which a block of `--files` names the file that it sends in place of the
- * requested path. A value without a leading slash is a file in the requested directory. */
+ * requested path. A value without a leading slash is appended to the requested path. */
 #define HM_NGINX_SUBSTITUTE_HEADER "Hivemind-Substitute"
 
-/* The relay of `announce --to` has a second name: this prefix and the name of its service. Its only
+/* A relay to a loopback port has a second name: this prefix and the name of its service. Its only
  * `proxy_pass` names the target. */
 #define HM_NGINX_RELAY_NAME_PREFIX "hivemind.relay."

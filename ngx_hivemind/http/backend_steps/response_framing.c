@@ -34,83 +34,15 @@ static bool may_send_forbidden_body(const ngx_http_upstream_t *upstream)
     return response->chunked || response->content_type;
 }
 
-/* The length of "HTTP/1.1 103". */
-constexpr size_t STATUS_END = 12;
-
-/* True for an interim response that nginx would mistake for the final response. nginx handles
- * status 101 itself, and from release 1.29.0 also status 103. */
-static bool is_unsupported_interim(const u_char line[static STATUS_END])
+static ngx_int_t check_header(struct ngx_http_hivemind_transport *transport)
 {
-    if (ngx_strncmp(line, "HTTP/1.", 7) != 0 || ngx_strncmp(line + 8, " 1", 2) != 0) {
-        return false;
-    }
-    const ngx_int_t status = ngx_atoi((u_char *)line + 9, 3);
-    return status != NGX_ERROR && status != NGX_HTTP_SWITCHING_PROTOCOLS &&
-           (status != 103 || nginx_version < 1029000);
-}
-
-/* Returns the byte after the first empty line, or nullptr. As in nginx, a bare LF ends a line. */
-static u_char *find_header_end(const ngx_buf_t *buffer)
-{
-    for (u_char *at = buffer->pos + STATUS_END; at < buffer->last; at++) {
-        if (*at == LF && (at[-1] == LF || (at[-1] == CR && at[-2] == LF))) {
-            return at + 1;
-        }
-    }
-    return nullptr;
-}
-
-/* Deletes the interim responses at the start of the buffer, so that a cache does not store them.
- * Returns false if more bytes are needed to find the start of the final response. */
-static bool drop_interim_responses(ngx_buf_t *buffer)
-{
-    for (;;) {
-        const size_t size = (size_t)(buffer->last - buffer->pos);
-        if (size < STATUS_END) {
-            return ngx_memcmp(buffer->pos, "HTTP/1.", hm_min(size, (size_t)7)) != 0;
-        }
-        if (!is_unsupported_interim(buffer->pos)) {
-            return true;
-        }
-        const u_char *end = find_header_end(buffer);
-        if (!end) {
-            return false;
-        }
-        const size_t rest = (size_t)(buffer->last - end);
-        buffer->last = ngx_movemem(buffer->pos, end, rest);
-    }
-}
-
-static ngx_int_t process_header(ngx_http_request_t *r);
-
-/* The proxy module replaces its handler after the status line, and for each attempt. */
-static void wrap_parser(struct ngx_http_hivemind_upstream_request *request)
-{
-    ngx_http_upstream_t *upstream = request->r->upstream;
-    if (upstream->process_header != process_header) {
-        request->process_header = upstream->process_header;
-        upstream->process_header = process_header;
-    }
-}
-
-static ngx_int_t process_header(ngx_http_request_t *r)
-{
-    struct ngx_http_hivemind_upstream_request *request = ngx_http_hivemind_find_upstream_request(r);
+    struct ngx_http_hivemind_upstream_request *request =
+        (void *)((char *)transport - offsetof(typeof(*request), transport));
+    ngx_http_request_t *r = request->r;
     ngx_http_upstream_t *upstream = r->upstream;
-    if (!request->is_parsing_response && !r->cached && !drop_interim_responses(&upstream->buffer)) {
-        return NGX_AGAIN;
-    }
-    request->is_parsing_response = true;
     const ngx_uint_t client_version = r->http_version;
     const bool was_reusable = upstream->keepalive;
-    const ngx_int_t result = request->process_header(r);
-    wrap_parser(request);
-#ifdef NGX_HTTP_UPSTREAM_EARLY_HINTS
-    if (result == NGX_HTTP_UPSTREAM_EARLY_HINTS) { /* another status line follows */
-        request->is_parsing_response = false;
-        upstream->state->status = 0; /* nginx would keep 103, which hides a final 500 */
-    }
-#endif
+    const ngx_int_t result = transport->process_header(r);
     if (result != NGX_OK) {
         return result;
     }
@@ -136,22 +68,10 @@ static ngx_int_t process_header(ngx_http_request_t *r)
     return ngx_http_hivemind_check_substituted_file(request);
 }
 
-static ngx_int_t reinit_request(ngx_http_request_t *r)
-{
-    struct ngx_http_hivemind_upstream_request *request = ngx_http_hivemind_find_upstream_request(r);
-    const ngx_int_t result = request->reinit_request(r);
-    request->is_parsing_response = false;
-    wrap_parser(request);
-    return result;
-}
-
 ngx_int_t ngx_http_hivemind_watch_framing(struct ngx_http_hivemind_upstream_request *request)
 {
     if (request->line_end) { /* the other protocols frame each response, or reuse no connection */
-        ngx_http_upstream_t *upstream = request->r->upstream;
-        request->reinit_request = upstream->reinit_request;
-        upstream->reinit_request = reinit_request;
-        wrap_parser(request);
+        request->transport.check_header = check_header;
     }
     return NGX_OK;
 }

@@ -10,9 +10,8 @@
 
 #pragma GCC visibility push(hidden)
 
-/* The step that makes nginx skip interim responses, refuse a response without a status line, and
- * close a connection on which a forbidden body may follow. Needs `line_end` and
- * `has_connection_auth`. Never fails. */
+/* The step that makes nginx refuse a response without a status line, and close a connection on
+ * which a forbidden body may follow. Needs `line_end` and `has_connection_auth`. Never fails. */
 ngx_int_t ngx_http_hivemind_watch_framing(struct ngx_http_hivemind_upstream_request *request);
 
 #pragma GCC visibility pop

@@ -2,6 +2,7 @@
 
 #include "ngx_hivemind/http/backend_steps/connection_reuse.h"
 #include "ngx_hivemind/http/backend_steps/waiting_requests.h"
+#include "ngx_hivemind/http/upstream/transport_rules.h"
 #include "ngx_hivemind/process/shared_memory.h"
 
 /* The methods whose repetition changes no data. */
@@ -49,19 +50,6 @@ static bool may_still_write(const ngx_peer_connection_t *pc,
     return pc->connection->read->timedout && !request->peer.has_dead_host &&
            !(upstream->conf->next_upstream & NGX_HTTP_UPSTREAM_FT_NON_IDEMPOTENT) &&
            !find_reading_method(request->r, upstream);
-}
-
-/* Makes nginx reset a connection whose request is incomplete, or must not be completed. After a
- * regular end, an application such as Django would take the part that it has for the whole body. */
-static void abort_unfinished_request(const ngx_peer_connection_t *pc,
-                                     const struct ngx_http_hivemind_upstream_request *request)
-{
-    const ngx_http_upstream_t *upstream = request->upstream;
-    const bool has_response = upstream->state->header_time != (ngx_msec_t)-1;
-    if (!has_response && (!upstream->request_body_sent || request->peer.has_dead_host)) {
-        const struct linger reset = {.l_onoff = 1};
-        (void)setsockopt(pc->connection->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
-    }
 }
 
 bool ngx_http_hivemind_is_safe_to_retry(const ngx_http_request_t *r,
@@ -119,7 +107,7 @@ void ngx_http_hivemind_free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint
     }
     bool unsent = pc->connection == NULL || !request->upstream->request_sent;
     if (!unsent) {
-        abort_unfinished_request(pc, request);
+        ngx_http_hivemind_end_transport(request->upstream, peer->has_dead_host);
     }
     if (request->outcome.reason == NGX_HIVEMIND_NO_STATUS_LINE) {
         /* One faulty page must not mark a working instance down, which would move its sessions. */

@@ -1,6 +1,6 @@
 /* A block of `--files` can answer with another file than the requested path: a directory's
- * index.html, the page of a single-page application, or 404.html. A client gets such a file only
- * if the request also meets the rules of the file's own path. */
+ * index.html, PATH.html, the page of a single-page application, or 404.html. A client gets such a
+ * file only if the request also meets the rules of the file's own path. */
 #pragma once
 
 #include "ngx_hivemind/http/upstream/upstream_request.h"

@@ -71,3 +71,19 @@ char *ngx_http_hivemind_merge_location(ngx_conf_t *cf, void *parent, void *child
     }
     return ngx_http_hivemind_add_cache_condition(cf, parent, child);
 }
+
+const ngx_addr_t *ngx_http_hivemind_find_target(const struct ngx_http_hivemind_location *server)
+{
+    const ngx_http_upstream_srv_conf_t *upstream = server->other_upstream;
+    if (upstream == nullptr || upstream->servers == nullptr || upstream->servers->nelts != 1) {
+        return nullptr;
+    }
+    const ngx_http_upstream_server_t *target = upstream->servers->elts;
+    return target->naddrs == 1 ? target->addrs : nullptr;
+}
+
+const ngx_addr_t *ngx_http_hivemind_find_socket(const struct ngx_http_hivemind_location *server)
+{
+    const ngx_addr_t *target = ngx_http_hivemind_find_target(server);
+    return target && target->sockaddr->sa_family == AF_UNIX ? target : nullptr;
+}

@@ -25,9 +25,11 @@ struct ngx_http_hivemind_location {
     /* Only for a server: one of its locations names an upstream with `hivemind`. */
     bool uses_cluster;
     /* Only for a server: the last upstream without `hivemind` that a location names, or NULL. */
-    const ngx_http_upstream_srv_conf_t *other_upstream;
+    ngx_http_upstream_srv_conf_t *other_upstream;
     /* Only for a server: it is a guarded block (block_access.h). */
     bool is_guarded;
+    /* Only for a server: it is the guarded block of a PHP application. */
+    bool runs_php;
     /* Only for a server: its `ssl_certificate` is $hivemind_certificate. */
     bool uses_certificates;
     /* The configured `client_max_body_size`. nginx applies its limit before any handler of the
@@ -53,9 +55,20 @@ ngx_http_hivemind_get_server_settings(const ngx_http_core_srv_conf_t *server)
     return ngx_http_get_module_loc_conf(server->ctx, ngx_http_hivemind_module);
 }
 
+static inline const struct ngx_http_hivemind_location *
+ngx_http_hivemind_get_request_server(const ngx_http_request_t *r)
+{
+    return ngx_http_hivemind_get_server_settings(
+        ngx_http_get_module_srv_conf(r, ngx_http_core_module));
+}
+
 /* Returns false if the request's server has `hivemind_site_rules off`. */
 static inline bool ngx_http_hivemind_has_site_rules(const ngx_http_request_t *r)
 {
-    const ngx_http_core_srv_conf_t *server = ngx_http_get_module_srv_conf(r, ngx_http_core_module);
-    return ngx_http_hivemind_get_server_settings(server)->site_rules != 0;
+    return ngx_http_hivemind_get_request_server(r)->site_rules != 0;
 }
+
+/* Returns the address of the server's `other_upstream`, or nullptr unless there is exactly one. */
+const ngx_addr_t *ngx_http_hivemind_find_target(const struct ngx_http_hivemind_location *server);
+/* Likewise, but also returns nullptr unless that address is a Unix socket. */
+const ngx_addr_t *ngx_http_hivemind_find_socket(const struct ngx_http_hivemind_location *server);

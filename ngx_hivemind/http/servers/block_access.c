@@ -4,6 +4,9 @@
 #include "core/base/socket_address.h"
 #include "ngx_hivemind/http/request/location_settings.h"
 #include "ngx_hivemind/http/request/trusted_peer.h"
+#include "ngx_hivemind/http/servers/block_sockets.h"
+#include "ngx_hivemind/http/servers/denied_directories.h"
+#include "ngx_hivemind/http/servers/file_validators.h"
 #include "ngx_hivemind/protocol/service_blocks.h"
 
 /* The longest timeout that a 32-bit nginx can represent, in whole days. */
@@ -14,8 +17,7 @@ static constexpr ngx_msec_t SEND_BUFFER_MS = 3600 * 1000;
 
 static bool is_guarded(const ngx_http_request_t *r)
 {
-    const ngx_http_core_srv_conf_t *server = ngx_http_get_module_srv_conf(r, ngx_http_core_module);
-    return ngx_http_hivemind_get_server_settings(server)->is_guarded;
+    return ngx_http_hivemind_get_request_server(r)->is_guarded;
 }
 
 /* Logs a refusal. */
@@ -68,11 +70,15 @@ static ngx_int_t grant_access(ngx_http_request_t *r)
     return is_guarded(r) ? NGX_OK : NGX_DECLINED;
 }
 
+static bool has_name(const ngx_http_core_srv_conf_t *server, const char *name)
+{
+    return HM_FIND((ngx_http_server_name_t *)server->server_names.elts, server->server_names.nelts,
+                   item, hm_text_is((struct hm_bytes){item->name.data, item->name.len}, name));
+}
+
 static bool has_guarded_name(const ngx_http_core_srv_conf_t *server)
 {
-    return HM_FIND(
-        (ngx_http_server_name_t *)server->server_names.elts, server->server_names.nelts, item,
-        hm_text_is((struct hm_bytes){item->name.data, item->name.len}, HM_NGINX_GUARDED_NAME));
+    return has_name(server, HM_NGINX_GUARDED_NAME) || has_name(server, HM_NGINX_PHP_NAME);
 }
 
 /* The proxy reads a response only as fast as its client does. Through the large buffers between two
@@ -93,23 +99,28 @@ void ngx_http_hivemind_lift_guarded_timeouts(const ngx_http_core_srv_conf_t *ser
     location->lingering_timeout = SEND_BUFFER_MS;
 }
 
-/* nginx runs the handlers of a phase from the end of the list, so `handler` precedes those of the
- * built-in modules, such as realip and access. */
-static bool add_handler(ngx_http_phase_t *phase, ngx_http_handler_pt handler)
-{
-    ngx_http_handler_pt *slot = ngx_array_push(&phase->handlers);
-    if (slot) {
-        *slot = handler;
-    }
-    return slot != nullptr;
-}
+/* The handlers for service blocks. nginx runs the handlers of a phase from the end of its list, so
+ * a later row precedes an earlier row, and all rows precede the built-in modules. */
+static const struct {
+    ngx_http_phases phase;
+    ngx_http_handler_pt handler;
+} handlers[] = {
+    {NGX_HTTP_POST_READ_PHASE, ngx_http_hivemind_check_directories},
+    {NGX_HTTP_POST_READ_PHASE, check_peer},
+    {NGX_HTTP_PREACCESS_PHASE, ngx_http_hivemind_check_block_socket},
+    {NGX_HTTP_ACCESS_PHASE, grant_access},
+    {NGX_HTTP_CONTENT_PHASE, ngx_http_hivemind_send_block_file},
+};
 
 ngx_int_t ngx_http_hivemind_guard_servers(ngx_conf_t *cf, ngx_http_core_main_conf_t *core)
 {
     bool has_guarded_server = false;
     HM_EACH((ngx_http_core_srv_conf_t **)core->servers.elts, core->servers.nelts, server) {
         if (has_guarded_name(*server)) {
-            ngx_http_hivemind_get_server_settings(*server)->is_guarded = true;
+            struct ngx_http_hivemind_location *settings =
+                ngx_http_hivemind_get_server_settings(*server);
+            settings->is_guarded = true;
+            settings->runs_php = has_name(*server, HM_NGINX_PHP_NAME);
             has_guarded_server = true;
         }
     }
@@ -118,7 +129,12 @@ ngx_int_t ngx_http_hivemind_guard_servers(ngx_conf_t *cf, ngx_http_core_main_con
     }
     next_header_filter = ngx_http_top_header_filter;
     ngx_http_top_header_filter = check_peer_of_response;
-    const bool is_added = add_handler(&core->phases[NGX_HTTP_POST_READ_PHASE], check_peer) &&
-                          add_handler(&core->phases[NGX_HTTP_ACCESS_PHASE], grant_access);
-    return is_added ? NGX_OK : NGX_ERROR;
+    HM_EACH(handlers, HM_COUNT(handlers), row) {
+        ngx_http_handler_pt *slot = ngx_array_push(&core->phases[row->phase].handlers);
+        if (slot == nullptr) {
+            return NGX_ERROR;
+        }
+        *slot = row->handler;
+    }
+    return NGX_OK;
 }

@@ -16,16 +16,13 @@ static bool read_service(const ngx_http_core_srv_conf_t *server, struct hm_name 
                                 found->name.len - prefix.size);
 }
 
-static bool read_target(const ngx_http_upstream_srv_conf_t *upstream, struct hm_addr *out)
+static bool read_target(const struct ngx_http_hivemind_location *settings, struct hm_addr *out)
 {
-    if (upstream == nullptr || upstream->servers == nullptr || upstream->servers->nelts != 1) {
+    const ngx_addr_t *target = ngx_http_hivemind_find_target(settings);
+    if (target == nullptr) {
         return false;
     }
-    const ngx_http_upstream_server_t *target = upstream->servers->elts;
-    if (target->naddrs != 1) {
-        return false;
-    }
-    *out = hm_socket_addr(target->addrs->sockaddr);
+    *out = hm_socket_addr(target->sockaddr);
     return hm_addr_is_loopback(out);
 }
 
@@ -36,7 +33,7 @@ static bool add_relay(ngx_array_t *relays, const ngx_http_core_srv_conf_t *serve
         ngx_http_hivemind_get_server_settings(server);
     struct ngx_hivemind_relay relay = {.port = port};
     if (!settings->is_guarded || !read_service(server, &relay.service) ||
-        !read_target(settings->other_upstream, &relay.target)) {
+        !read_target(settings, &relay.target)) {
         return true;
     }
     struct ngx_hivemind_relay *slot = ngx_array_push(relays);

@@ -15,6 +15,16 @@
 
 #pragma GCC visibility push(hidden)
 
+/* The state of transport_rules.c in one upstream. All zero: no rule has run. */
+struct ngx_http_hivemind_transport {
+    /* The handlers of the proxy module that the rules wrap. */
+    ngx_int_t (*process_header)(ngx_http_request_t *r);
+    ngx_int_t (*reinit_request)(ngx_http_request_t *r);
+    /* Calls `process_header`, and may change its result. nullptr: the hop checks nothing. */
+    ngx_int_t (*check_header)(struct ngx_http_hivemind_transport *transport);
+    bool is_parsing_response; /* `process_header` has seen bytes of the current response */
+};
+
 struct ngx_http_hivemind_upstream_request {
     /* Must be the first field, so that the pointers are interchangeable. */
     struct ngx_hivemind_peer peer;
@@ -42,10 +52,7 @@ struct ngx_http_hivemind_upstream_request {
     ngx_list_part_t *kept_headers;
     /* Runs the access steps, for the site of each chosen instance. */
     ngx_http_hivemind_site_step *check_access;
-    /* The handlers of the proxy module that backend_steps/response_framing.c wraps. */
-    ngx_int_t (*process_header)(ngx_http_request_t *r);
-    ngx_int_t (*reinit_request)(ngx_http_request_t *r);
-    bool is_parsing_response; /* `process_header` has seen bytes of the current response */
+    struct ngx_http_hivemind_transport transport;
     /* The handlers that backend_steps/response_buffering.c wraps. `filter_input` is NULL with a
      * cache. */
     ngx_int_t (*begin_body)(void *data);
