@@ -51,6 +51,7 @@ nav:
           - Routes, allowlists and redirects: how-to/declared-sites.md
           - HTTPS backends: how-to/https-backends.md
           - Static files: how-to/static-files.md
+          - PHP: how-to/php.md
           - gRPC: how-to/grpc.md
           - Logins: how-to/login.md
           - Your own nginx directives: how-to/customize-nginx.md

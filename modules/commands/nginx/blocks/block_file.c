@@ -110,9 +110,10 @@ static void write_guard(const struct hm_block_definition *block, struct hm_buf *
     if (access("/proc/net/if_inet6", F_OK) == 0) {
         hm_buf_printf(out, "    listen [::]:%u;\n", block->port);
     }
-    hm_buf_append_text(out, "    server_name " HM_NGINX_GUARDED_NAME
-                            ";  # special name: admits this machine and the nginx members\n"
-                            "    satisfy any;\n"
+    hm_buf_printf(
+        out, "    server_name %s;  # special name: admits this machine and the nginx members\n",
+        block->php_socket ? HM_NGINX_PHP_NAME : HM_NGINX_GUARDED_NAME);
+    hm_buf_append_text(out, "    satisfy any;\n"
                             "    deny all;\n"
                             "    # The proxy applies the site's rules, limits and logs.\n"
                             "    hivemind_site_rules off;\n"
@@ -120,7 +121,13 @@ static void write_guard(const struct hm_block_definition *block, struct hm_buf *
                             "    limit_req_dry_run on;\n"
                             "    limit_conn_log_level info;\n"
                             "    limit_req_log_level info;\n"
-                            "    access_log off;\n");
+                            "    limit_rate 0;\n"
+                            "    client_max_body_size 0;\n"
+                            "    large_client_header_buffers 8 64k;\n"
+                            "    client_body_timeout 24d;\n"
+                            "    send_timeout 24d;\n"
+                            "    access_log off;\n"
+                            "    absolute_redirect off;  # clients cannot use this port\n");
 }
 
 void hm_block_file_generate(const struct hm_block_definition *block,
@@ -132,11 +139,6 @@ void hm_block_file_generate(const struct hm_block_definition *block,
     write_owner(block, owner, &content);
     write_guard(block, &content);
     hm_block_get_template(block->kind)->write_directives(block, &content, &readiness);
-    hm_buf_printf(&content,
-                  "    # Shows the node that this port belongs to the service.\n"
-                  "    location = " HM_BLOCK_SERVICE_PATH "%s { %s return 204; }\n"
-                  "    location ^~ " HM_BLOCK_SERVICE_PATH " { return 404; }\n",
-                  block->service.text, hm_buf_text(&readiness));
     /* Just after a reload, workers with the previous block still respond. Status 200 must come from
      * nginx's content phase, so that the request also passes the guard. */
     hm_buf_printf(probe_path, PROBE_PREFIX "%08x", hm_crc32c(0, hm_buf_view(&content)));
@@ -144,7 +146,12 @@ void hm_block_file_generate(const struct hm_block_definition *block,
                   "    # Shows `hivemind reload` that nginx has loaded this version of the file.\n"
                   "    location = %s { %s empty_gif; }\n"
                   "    location ^~ " PROBE_PREFIX " { return 404; }\n"
+                  "    # Shows the node that this port belongs to the service.\n"
+                  "    location = " HM_BLOCK_SERVICE_PATH
+                  "%s { error_page 418 =204 %s; return 418; }\n"
+                  "    location ^~ " HM_BLOCK_SERVICE_PATH " { return 404; }\n"
                   "}\n",
-                  hm_buf_text(probe_path), hm_buf_text(&readiness));
+                  hm_buf_text(probe_path), hm_buf_text(&readiness), block->service.text,
+                  hm_buf_text(probe_path));
     hm_generated_file_seal("hivemind reload", hm_buf_view(&content), text);
 }

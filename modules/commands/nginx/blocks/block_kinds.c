@@ -16,7 +16,7 @@ static const struct hm_block_template templates[] = {
                         .write_directives = hm_files_block_write,
                         .lacks_files = hm_files_block_lacks_files,
                         .describe_unready = hm_files_block_describe_unready,
-                        .print_warnings = hm_files_block_warn_of_links},
+                        .print_warnings = hm_files_block_print_warnings},
     [HM_BLOCK_RELAY] = {.option = "--to",
                         .value = "IP:PORT",
                         .tag = HM_RELAY_TAG,

@@ -1,7 +1,7 @@
 #include "modules/commands/nginx/blocks/directory_overlaps.h"
 
 #include "modules/commands/nginx/blocks/block_file.h"
-#include "modules/commands/nginx/blocks/files_block.h"
+#include "modules/commands/nginx/blocks/static_files.h"
 #include "ngx_hivemind/config_reader/config_tree.h"
 
 #include <stdlib.h>
@@ -34,7 +34,7 @@ static const char *find_inner_path(const struct directory *outer, const struct d
     if (*path == '\0') {
         return outer->port < inner->port ? path : nullptr;
     }
-    const bool is_served = *path == '/' && !hm_files_block_hides(path);
+    const bool is_served = *path == '/' && !hm_static_files_hides(path);
     return is_served && hm_utf8_is_plain(hm_bytes_of_text(path)) ? path : nullptr;
 }
 

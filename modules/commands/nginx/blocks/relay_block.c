@@ -1,26 +1,22 @@
 #include "modules/commands/nginx/blocks/relay_block.h"
 
+#include "core/conf/quoting.h"
 #include "core/io/machine/port_owner.h"
 #include "core/plugin_host/command_line/cli.h"
+#include "core/service/tags/files_tag.h"
 #include "ngx_hivemind/protocol/service_blocks.h"
 
 /* Each directive replaces a default of nginx, or a value that the block could inherit from `http`.
  * The proxy in front already buffers and limits, by the rules of the site. */
 static const char transport_settings[] = "    # No buffers and no limits.\n"
-                                         "    client_max_body_size 0;\n"
-                                         "    limit_rate 0;\n"
-                                         "    proxy_request_buffering off;\n"
                                          "    proxy_buffering off;\n"
                                          "    proxy_buffer_size 64k;\n"
                                          "    proxy_buffers 4 64k;\n"
                                          "    proxy_busy_buffers_size 64k;\n"
                                          "    proxy_temp_file_write_size 64k;\n"
                                          "    proxy_max_temp_file_size 0;\n"
-                                         "    large_client_header_buffers 8 64k;\n"
                                          "    proxy_cache off;\n"
                                          "    proxy_bind off;\n"
-                                         "    client_body_timeout 24d;\n"
-                                         "    send_timeout 24d;\n"
                                          "    proxy_send_timeout 24d;\n"
                                          "    proxy_read_timeout 24d;\n";
 
@@ -48,32 +44,55 @@ static const char header_settings[] =
     "    proxy_cookie_domain off;\n"
     "    proxy_cookie_path off;\n"
     "    proxy_intercept_errors off;\n"
-    "    absolute_redirect off;\n"
     "    add_header X-Hivemind-Unused \"\";\n"
     "    charset off;\n"
     "    expires off;\n"
     "    gzip off;\n"
     "    ssi off;\n";
 
+static void write_port_target(const struct hm_block_definition *block, struct hm_buf *out)
+{
+    hm_buf_printf(out,
+                  "    server_name " HM_NGINX_RELAY_NAME_PREFIX
+                  "%s;  # special name: this nginx connects to the target directly\n"
+                  "    proxy_request_buffering off;\n"
+                  "    location / { proxy_pass http://%s; }\n",
+                  block->service.text, HM_ADDR_TEXT(&block->target));
+}
+
+static void write_socket_target(const struct hm_block_definition *block, struct hm_buf *out)
+{
+    HM_LOCAL(hm_buf, url);
+    hm_buf_printf(&url, "http://unix:%s", block->target_socket);
+    hm_buf_append_text(out, "    # A Unix socket cannot show that an upload has broken off.\n"
+                            "    proxy_request_buffering on;\n"
+                            "    location = " HM_BLOCK_READY_PATH
+                            " { empty_gif; }  # the module tests the socket\n");
+    hm_conf_put_between(out, HM_CONF_NGINX, "    location / { proxy_pass ", hm_buf_text(&url),
+                        "; }\n");
+}
+
 void hm_relay_block_write(const struct hm_block_definition *block, struct hm_buf *server,
                           struct hm_buf *)
 {
-    hm_buf_printf(server,
-                  "    server_name " HM_NGINX_RELAY_NAME_PREFIX
-                  "%s;  # special name: this nginx connects to the target directly\n",
-                  block->service.text);
     hm_buf_append_text(server, transport_settings);
     hm_buf_append_text(server, header_settings);
-    hm_buf_printf(server,
-                  "    location / { proxy_pass http://%s; }\n"
-                  "    # A closed connection lets the proxy retry at another instance.\n"
-                  "    error_page 502 504 = @close;\n"
-                  "    location @close { return 444; }\n",
-                  HM_ADDR_TEXT(&block->target));
+    if (block->target_socket) {
+        write_socket_target(block, server);
+    } else {
+        write_port_target(block, server);
+    }
+    hm_buf_append_text(server,
+                       "    # A closed connection lets the proxy retry at another instance.\n"
+                       "    error_page 502 504 = @close;\n"
+                       "    location @close { return 444; }\n");
 }
 
 void hm_relay_block_warn_of_open_target(const struct hm_block_definition *block)
 {
+    if (block->target_socket) {
+        return;
+    }
     struct hm_port_owner owners[HM_PORT_OWNERS_MAX];
     size_t count = hm_port_owners(block->target.port, owners, HM_COUNT(owners));
     const struct hm_port_owner *open =
