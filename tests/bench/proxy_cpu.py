@@ -17,6 +17,7 @@ import subprocess
 import namespaces
 from cluster import DEADLINE_S, Cluster, hivemind, until
 from figures import Figures
+from proxy_blocks import add_block_rows
 from proxy_caddy import SHOP, ZONE, add_caddy_rows
 from proxy_load import CONNECTIONS, CONNECTIONS_MAX, EVENTS, Candidate, as_candidate, measure_together, send_requests, start_nginx, start_server
 from site_cluster import GeneratedProxy
@@ -170,7 +171,7 @@ def run_workloads(stack, rounds, caddy):
     caddy_version = subprocess.run([caddy, "version"], check=True, capture_output=True, text=True).stdout.split()[0]
     figures = Figures("All processes run on one core.",
                       f"Each proxy has one worker or thread, and nginx and HAProxy have a limit of {CONNECTIONS_MAX} connections.",
-                      f"In the rows beside Caddy {caddy_version}, Hivemind writes its request log, and Caddy writes its access log. No other row has a log.",
+                      f"In the rows beside Caddy {caddy_version} and the previous release, Hivemind writes its request log, and Caddy writes its access log. No other row has a log.",
                       "The static nginx has `keepalive 64` in the upstream of each service, and HAProxy has `http-reuse always`.",
                       "The static nginx checks no login and no allowlist.",
                       "TLS uses version 1.3, an ECDSA certificate with P-256, and OpenSSL without its configuration file.")
@@ -202,6 +203,7 @@ def run_workloads(stack, rounds, caddy):
     loads = [(candidate, clients.send_handshakes) for candidate in (generated, static, haproxy)]
     add_rows(f"TLS handshake and request, {len(TLS_NAMES)} names", *measure_together(rounds, *loads), goal=1.25)
 
+    add_block_rows(figures, rounds, caddy, certificate)
     add_caddy_rows(figures, rounds, caddy, static, SHOP_PORTS)
     return figures
 
