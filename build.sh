@@ -45,17 +45,17 @@ if ! has_foreign_nginx; then running+=' nginx libnginx-mod-stream'; fi
 # The headers of nginx-dev need these. They are listed early, so that a user without root gets one install command.
 if can_use_nginx_dev; then running+=' libpcre2-dev zlib1g-dev'; fi
 nginx_building='dpkg-dev libpcre2-dev make zlib1g-dev' # for the nginx with sanitizers
-nginx_testing='make openssl pebble uacme'
+nginx_testing='make openssl pebble php-fpm uacme'
 checking="python3 clang-format-$clang_version_min git"
 linting="clang-tidy-$clang_version_min git mypy pyflakes3 shellcheck"
 # llvm provides the symbolizer, which suppressions by function name need.
 fuzzing="clang-$clang_version_min libclang-rt-$clang_version_min-dev libcmocka-dev llvm-$clang_version_min"
 quick_testing='bind9-dnsutils libcmocka-dev python3-pytest'
-testing='bind9-dnsutils chromium libcmocka-dev man-db openssl pebble python3-grpcio python3-hypothesis python3-pytest uacme zsh'
+testing='bind9-dnsutils chromium libcmocka-dev man-db openssl pebble php-fpm python3-grpcio python3-hypothesis python3-pytest uacme zsh'
 dns_peers='caddy dnstap-ldns fstrm-bin haproxy unbound dnsmasq-base nsd knot bind9 pdns-server pdns-backend-sqlite3 bind9-utils knot-dnssecutils knot-dnsutils ldnsutils'
 machines='mmdebstrap nftables'
 # The portal of LemonLDAP::NG does not start without the two Perl libraries, which its package does not require.
-applications='gunicorn libgd-securityimage-perl libimage-magick-perl python3-django uwsgi-plugin-psgi'
+applications='gunicorn libgd-securityimage-perl libimage-magick-perl mariadb-server-core python3-django uwsgi-plugin-psgi'
 monitoring='prometheus python3-consul'
 website='mkdocs mkdocs-material'
 packaging='debhelper gnupg'
@@ -274,6 +274,14 @@ login_service_for_tests() {
     local dir=build/lemonldap
     if [ "$(id -u)" != 0 ] || ! unpack $dir liblemonldap-ng-{common,handler,portal}-perl; then return 0; fi
     need $(unpacked_dependencies $dir | grep -e '-perl$' | grep -v lemonldap)
+}
+
+# php_applications_for_tests: installing DokuWiki or WordPress would install and configure Apache. Their packages are therefore only
+# unpacked, and the libraries that they need are installed.
+php_applications_for_tests() {
+    local dir=build/php-applications
+    if [ "$(id -u)" != 0 ] || ! unpack $dir dokuwiki wordpress wordpress-theme-twentytwentythree; then return 0; fi
+    need $(unpacked_dependencies $dir | grep -E '^(php|libphp|libjs)-')
 }
 
 # install_eslint: installs the versions that tests/lint/package-lock.json names in build/eslint.
@@ -522,7 +530,10 @@ run_tests() {
         resolver_for_tests
         find_sanitized_nginx_source >/dev/null # here, because the tests do not see the programs that apt needs
     fi
-    if [ "$1" = full ]; then login_service_for_tests; fi
+    if [ "$1" = full ]; then
+        login_service_for_tests
+        php_applications_for_tests
+    fi
     choose_nginx_source # here, because the tests hide the output of their build
     # The tests see only the programs of these packages, so a missing package is noticed on every machine.
     if is_installed dpkg; then

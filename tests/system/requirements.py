@@ -8,6 +8,7 @@ capabilities of root in a container unless the test declares more, so a missing 
 The demo and the benchmarks also import this file, so it must not import pytest."""
 
 import functools
+import glob
 import importlib
 import os
 import shutil
@@ -35,11 +36,17 @@ PRIVILEGE_PROBES = {
 }
 # The privileges that root in a container lacks.
 EXTRA_PRIVILEGES = PRIVILEGE_PROBES.keys() - {"root"}
-LEMONLDAP = ROOT / "build/lemonldap"  # the packages that `./build.sh test --full` unpacks
+# The packages that `./build.sh test --full` unpacks.
+LEMONLDAP, PHP_APPLICATIONS = ROOT / "build/lemonldap", ROOT / "build/php-applications"
 # Files that only some builds contain.
 BUILD_RESULTS = {"nginx_module": NGINX_MODULE, "nginx_with_sanitizers": SANITIZED_NGINX,
                  "static_program": BUILD / "modules/program/static/hivemind-static", "lemonldap": LEMONLDAP / ".unpacked",
-                 "eslint": ROOT / "build/eslint/.installed"}
+                 "php_applications": PHP_APPLICATIONS / ".unpacked", "eslint": ROOT / "build/eslint/.installed"}
+
+
+def find_php_fpm():
+    """Returns the path of PHP-FPM, whose name has a version on Debian, or None."""
+    return next((path for directory in PATH.split(":") for path in sorted(glob.glob(f"{directory}/php-fpm*"))), None)
 
 
 @functools.cache
@@ -49,6 +56,8 @@ def unavailable_reason(requirement):
         return None if BUILD_RESULTS[requirement].exists() else f"{BUILD_RESULTS[requirement]} is not built"
     if requirement == "nginx":
         return None if NGINX else "not installed"
+    if requirement == "php-fpm":
+        return None if find_php_fpm() else "not installed"
     if requirement not in PRIVILEGE_PROBES:
         return None if shutil.which(requirement, path=PATH) else "not installed"
     result = subprocess.run(["sh", "-c", PRIVILEGE_PROBES[requirement]], capture_output=True, text=True, check=False)

@@ -49,6 +49,12 @@ class Machine:
     def publish(self, service: str, port: int, directory: pathlib.Path | str, *options: str) -> subprocess.CompletedProcess[str]:
         return self.run("announce", service, port, "--files", directory, "--vhost", f"{service}.corp.internal", "--wait-healthy=20s", *options)
 
+    def add_relay(self, target_port: int) -> int:
+        """Returns the port of a new relay to an application on 127.0.0.1."""
+        port: int = free_ports(1)[0]
+        self.run("announce", f"relay{port}", port, "--to", f"127.0.0.1:{target_port}")
+        return port
+
     def request(self, service: str, path: str, method: str = "GET", **headers: str) -> tuple[int, http.client.HTTPMessage, bytes]:
         """Returns the status, the headers and the body."""
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.proxy.values["http"], DEADLINE_S)) as connection:

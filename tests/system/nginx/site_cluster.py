@@ -59,6 +59,10 @@ class Application(http.server.BaseHTTPRequestHandler):
         pass
 
 
+# The fixture `hops` can add a function that takes the port of an application, and returns the port of a relay to it.
+RELAYS = []
+
+
 def start_application(name, certificate=None, server_names=None, handler=Application):
     """Starts a backend, and returns its port. With a certificate, the backend accepts only TLS, and adds the SNI names
     to the set `server_names`."""
@@ -70,7 +74,9 @@ def start_application(name, certificate=None, server_names=None, handler=Applica
         context.sni_callback = lambda _, name, __: None if server_names is None else server_names.add(name)
         server.socket = context.wrap_socket(server.socket, server_side=True)
     threading.Thread(target=server.serve_forever, daemon=True).start()
-    return server.server_address[1]
+    if RELAYS and not certificate:
+        server.server_port = RELAYS[-1](server.server_port)
+    return server.server_port
 
 
 class GeneratedProxy(Proxy):

@@ -49,6 +49,7 @@ def upload(proxy, version, host, path, size):
                            "-w", " %{http_code}", f"https://{host}:{port}{path}"], input="x" * size, capture_output=True, text=True, check=False).stdout
 
 
+@pytest.mark.usefixtures("hops")
 def test_a_body_of_unknown_length_has_its_limit_and_leaves_the_connection_intact(monkeypatch):
     monkeypatch.setenv("MALLOC_PERTURB_", "165")  # the allocator overwrites freed memory
     monkeypatch.setenv("GLIBC_TUNABLES", "glibc.malloc.tcache_count=0")

@@ -24,6 +24,7 @@ class Echo(Application):
         self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
 
 
+@pytest.mark.usefixtures("hops")
 def test_a_new_configuration_removes_the_headers_unless_the_operator_sets_them():
     with Sites() as sites:
         proxy = sites.proxies[0]

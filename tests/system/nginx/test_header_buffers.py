@@ -12,6 +12,7 @@ pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest
 WIKI = "wiki.corp.internal"
 
 
+@pytest.mark.usefixtures("hops")
 def test_large_cookies_are_accepted_unless_the_operator_sets_a_limit():
     with Sites() as sites:
         proxy = sites.proxies[0]

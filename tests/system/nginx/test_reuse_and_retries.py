@@ -145,6 +145,7 @@ def test_a_revalidation_leaves_no_body_behind(machine):
     assert service.send("GET") == (200, None, b"page")
 
 
+@pytest.mark.first_hop
 @pytest.mark.parametrize("method, status, fields", [("HEAD", 200, "Content-Length: 0"), ("PUT", 204, "Server: app"), ("GET", 304, "Server: app"),
                                                     ("PUT", 204, "Content-Type: text/html\r\nContent-Length: 0")])
 def test_a_response_that_announces_no_body_keeps_its_connection(machine, method, status, fields):
@@ -152,6 +153,7 @@ def test_a_response_that_announces_no_body_keeps_its_connection(machine, method,
     until("two requests share a connection", lambda: service.send(method)[0] == status and service.count_connections() < len(service.requests))
 
 
+@pytest.mark.first_hop
 def test_head_requests_cause_no_error_in_the_application_and_use_up_no_ports(machine):
     service = Service(machine, lambda handler: reply(handler, body=""))
     service.errors.clear()
@@ -163,6 +165,7 @@ def test_head_requests_cause_no_error_in_the_application_and_use_up_no_ports(mac
     assert sum(row[2].endswith(f":{service.ports[0]:04X}") for row in sockets) < 20
 
 
+@pytest.mark.first_hop
 def test_an_ntlm_handshake_with_head_stays_on_one_connection(machine):
     def respond(handler):
         is_known = getattr(handler, "was_challenged", False) and handler.headers["Authorization"] == "NTLM answer"
@@ -177,6 +180,7 @@ def test_an_ntlm_handshake_with_head_stays_on_one_connection(machine):
             assert (response.status, response.read()) == (status, b"")
 
 
+@pytest.mark.transport_rule
 @pytest.mark.parametrize("chunk_size", [1, 4096])
 def test_interim_responses_do_not_replace_the_final_response(machine, chunk_size):
     interim = b"HTTP/1.1 100 Continue\n\nHTTP/1.1 102 Processing\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\n\r\n" * 2
@@ -194,6 +198,7 @@ def test_interim_responses_do_not_replace_the_final_response(machine, chunk_size
     assert len(service.requests) == 4, "nginx retries /next, and caches the final response"
 
 
+@pytest.mark.transport_rule
 def test_an_error_after_early_hints_is_counted(machine):
     def respond(handler):
         handler.wfile.write(b"HTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\n\r\n")
@@ -231,6 +236,7 @@ def hang_once():
     return respond
 
 
+@pytest.mark.transport_rule
 def test_a_busy_instance_cannot_take_a_moved_upload_for_complete(machine):
     calls, has_moved, stored = itertools.count(), threading.Event(), []
 

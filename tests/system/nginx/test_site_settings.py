@@ -346,6 +346,7 @@ def test_http2_requires_tls():
 
 
 @pytest.mark.namespaces("net")
+@pytest.mark.usefixtures("hops")
 def test_http2_and_the_websocket_timeout_work_together():
     with Sites() as sites:
         proxy = sites.proxies[0]
@@ -380,6 +381,7 @@ def serve_shop_over_tls():
 
 
 @pytest.mark.namespaces("net")
+@pytest.mark.usefixtures("hops")
 def test_upgrade_headers_are_forwarded_except_h2c():
     with serve_shop_over_tls() as (proxy, request):
         response = proxy.curl("--http2", "-D", "-", *request("/apache")).lower()
@@ -392,6 +394,7 @@ def test_upgrade_headers_are_forwarded_except_h2c():
 
 
 @pytest.mark.namespaces("net")
+@pytest.mark.usefixtures("hops")
 def test_a_proxy_header_can_be_replaced():
     """Follows docs/how-to/customize-nginx.md."""
     headers = re.search(r"proxy_set_header Host \$http_host;\n(.+\n)+", (ROOT / "docs/how-to/customize-nginx.md").read_text())[0]
@@ -452,6 +455,7 @@ def test_a_regex_server_name_in_a_later_file_takes_effect():
 
 
 @pytest.mark.namespaces("net")
+@pytest.mark.usefixtures("hops")
 def test_server_sent_events_are_not_buffered():
     with serve_shop_over_tls() as (_, request):
         for version in "--http1.1", "--http2":

@@ -45,7 +45,7 @@ def test_a_directory_is_served_by_the_rules_of_the_manual(machine):
 
     for path, wanted in {"/guide/": "200 guide", "/a%20b%3f/": "200 odd", "/.well-known/security.txt": "200 contact", "/admin/": "403",
                          "/manual/guide?a=b": "302 ./guide/?a=b", "/a%20b%3f": "302 ./a%20b%3f/", "/v1.js": "302 ./v1.js/",
-                         "/guide/index": "404", "/assets/": "404", "/.git/config": "404", "/%2egit/config": "404",
+                         "/guide/index": "200 guide", "/assets/": "404", "/.git/config": "404", "/%2egit/config": "404",
                          "/.well-known/.env": "404", "/.well-known-not/key": "404"}.items():
         assert machine.get("manual", path) == wanted, path
     assert {machine.get("manual", "/alias/"), machine.get("manual", "/page.html")} <= {"403", "404"}
