@@ -2,6 +2,7 @@
 module = {
   'sources': files(
     'admin.c',
+    'blocks/application_check.c',
     'blocks/block_activation.c',
     'blocks/block_check.c',
     'blocks/block_conflicts.c',

@@ -99,6 +99,7 @@ static bool open_regular_file(ngx_http_request_t *r, ngx_str_t *path, ngx_open_f
 static ngx_int_t send_file(ngx_http_request_t *r, const ngx_str_t *path,
                            const ngx_open_file_info_t *file)
 {
+    r->headers_out.content_length_n = file->size; /* nginx's own ETag contains the length */
     ngx_buf_t *body = ngx_calloc_buf(r->pool);
     ngx_file_t *source = ngx_palloc(r->pool, sizeof *source);
     if (body == nullptr || source == nullptr || !set_validators(r, path, file) ||
@@ -114,7 +115,6 @@ static ngx_int_t send_file(ngx_http_request_t *r, const ngx_str_t *path,
                         .last_in_chain = 1};
     ngx_http_clear_location(r); /* of a directory that PATH.html replaces */
     r->headers_out.status = NGX_HTTP_OK;
-    r->headers_out.content_length_n = file->size;
     r->allow_ranges = 1;
     if (file->size <= copied_bytes_max) {
         r->filter_need_in_memory = 1;

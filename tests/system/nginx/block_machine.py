@@ -89,10 +89,10 @@ def is_open(port: int) -> bool:
 
 
 @contextlib.contextmanager
-def start_machine(inherited: str) -> Iterator[Machine]:
-    """`inherited` has directives for the `http` block. The workers have no privileges."""
+def start_machine(inherited: str, build: pathlib.Path | None = None) -> Iterator[Machine]:
+    """`inherited` has directives for the `http` block. `build` selects another release. The workers have no privileges."""
     namespaces.enter()
-    with Cluster() as cluster, tempfile.TemporaryDirectory() as www:
+    with Cluster(build and build / "bin/hivemind") as cluster, tempfile.TemporaryDirectory() as www:
         os.chmod(www, 0o755)
         cluster.dir.chmod(0o755)
         port, api_port = free_ports(2)
@@ -103,5 +103,8 @@ def start_machine(inherited: str) -> Iterator[Machine]:
         until("the node is ready", node.is_healthy)
         proxy = GeneratedProxy(cluster, "c1-nginx", port)
         proxy.config = CONFIG.replace("user root", "user nobody nogroup").replace("access_log off;", f"access_log off; {inherited}")
+        if build:
+            proxy.values["module"] = build / "nginx/ngx_hivemind.so"
+            proxy.config = proxy.config.replace("load_module %(stream_module)s;", "")
         with proxy:
             yield Machine(cluster, node, proxy, pathlib.Path(www), api_port)

@@ -87,7 +87,7 @@ def test_a_page_needs_no_extension_and_keeps_its_rules(machine):
 
 
 def test_php_source_and_hidden_paths_are_missing_and_types_are_known(machine):
-    odd = 'a "b"; {é} #(c|.*)\\'
+    odd = 'a "b"; {é} #(c|.+)\\'
     secrets = "index.php", "a.PHP", "a.php7", "a.phtml", "a.php~", "a.php.bak", "a.Php.DIST", "vendor/lib.js", "notes.txt", f"{odd}/key"
     served = "a.inc", "a.php.txt", "vendors/lib.js", "sub/vendor/lib.js", "notes-txt"
     types = {"cjs": "text/javascript", "vtt": "text/vtt", "xsl": "application/xslt+xml", "ics": "text/calendar", "csv": "text/csv",
@@ -113,13 +113,13 @@ def test_a_block_has_only_the_member_address(machine):
     config = machine.node.file.read_text()
     machine.node.file.write_text(config + "addresses: [10.9.0.5, 10.9.0.6]\n")
     try:
-        machine.run("reload", "-c", machine.node.file)
+        machine.run("reload")
         until("the addresses are published", lambda: "10.9.0.5:8086" in list_addresses("plain"))
         assert list_addresses("docs") + list_addresses("tool") == ["127.0.0.1:8084", "127.0.0.1:8085"]
         machine.run("drain", "docs", "--address", "127.0.0.1", "--force")
     finally:
         machine.node.file.write_text(config)
-        machine.run("reload", "-c", machine.node.file)
+        machine.run("reload")
 
 
 class Application(http.server.BaseHTTPRequestHandler):
@@ -159,6 +159,9 @@ def test_a_relay_reaches_a_unix_socket(machine):
 
     with run_application(path) as server:
         machine.run("announce", "api", 8087, "--to", f"unix:{path}", "--vhost", "api.corp.internal", "--wait-healthy=20s")
+        server.paths.clear()  # `announce` has tested the protocol
+        server.sizes.clear()
+        assert machine.proxy.curl("http://127.0.0.1:8087/.hivemind/ready") == "200"
         assert machine.get("api", "/a//b?c") == "200 api"
         assert server.paths == ["/a//b?c"], "the health check calls no application"
         assert "hivemind.to=unix" in machine.node.json("services", "api")[0]["tags"]

@@ -6,6 +6,7 @@
 #include "core/service/tags/relay_tag.h"
 #include "core/wire/setting_review.h"
 #include "modules/commands/nginx/admin.h"
+#include "modules/commands/nginx/blocks/application_check.h"
 #include "modules/commands/nginx/blocks/block_file.h"
 #include "modules/commands/nginx/blocks/directory_overlaps.h"
 #include "ngx_hivemind/config_reader/config_tree.h"
@@ -81,6 +82,7 @@ static void check_definition(const struct survey *survey, const struct hm_servic
         }
         fix_by_reload(doctor);
     }
+    hm_check_block_application(doctor, block, hm_buf_text(&probe_path));
 }
 
 static void check_definitions(const struct survey *survey)
