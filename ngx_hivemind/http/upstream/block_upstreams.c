@@ -2,6 +2,7 @@
 
 #include "ngx_hivemind/http/request/location_settings.h"
 #include "ngx_hivemind/http/upstream/transport_rules.h"
+#include "ngx_hivemind/http/upstream/upstream_request.h"
 
 static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
 {

@@ -7,6 +7,7 @@ import pathlib
 import random
 import re
 import shlex
+import shutil
 import subprocess
 
 import pytest
@@ -16,12 +17,13 @@ from cluster import until
 from guide_machine import ZONE, GuideMachine, read_guide, read_site_file
 from php_pool import run_php
 from real_servers import START_DEADLINE_S, run_server
-from requirements import PHP_APPLICATIONS
+from requirements import PATH, PHP_APPLICATIONS
 from site_cluster import GeneratedProxy
 
-pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.sanitized_nginx, pytest.mark.usefixtures("sbin_in_path"),
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.sanitized_nginx,
               pytest.mark.needs("nginx_module", "php-fpm", "php_applications", "machines"), pytest.mark.namespaces("net", "mount")]
 
+MARIADB = shutil.which("mariadbd", path=PATH)
 OFFICE = "127.0.0.9"
 USER, PASSWORD = "alice", "a-long-password-1"
 UPLOAD = b"%PDF-1.4\n" + random.Random(1).randbytes(20_000_000)
@@ -138,7 +140,7 @@ def run_mariadb(directory):
     (directory / "data/wordpress").mkdir(parents=True)
     give_to_php(directory)
     socket = directory / "socket"
-    with run_server(["mariadbd", "--no-defaults", "--user=nobody", f"--datadir={directory}/data", f"--socket={socket}", "--skip-networking",
+    with run_server([MARIADB, "--no-defaults", "--user=nobody", f"--datadir={directory}/data", f"--socket={socket}", "--skip-networking",
                      "--skip-grant-tables", "--innodb-use-native-aio=0", "--innodb-log-file-size=8M", "--innodb-flush-log-at-trx-commit=0"]):
         until("MariaDB listens", socket.exists, START_DEADLINE_S)
         yield socket
