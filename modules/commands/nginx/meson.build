@@ -2,6 +2,7 @@
 module = {
   'sources': files(
     'admin.c',
+    'blocks/application_check.c',
     'blocks/block_activation.c',
     'blocks/block_check.c',
     'blocks/block_conflicts.c',
@@ -11,7 +12,10 @@ module = {
     'blocks/block_sync.c',
     'blocks/directory_overlaps.c',
     'blocks/files_block.c',
+    'blocks/link_search.c',
+    'blocks/php_block.c',
     'blocks/relay_block.c',
+    'blocks/static_files.c',
     'certificate_problems.c',
     'commands.c',
     'control_side.c',

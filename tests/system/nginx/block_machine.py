@@ -50,6 +50,12 @@ class Machine:
     def publish(self, service: str, port: int, directory: pathlib.Path | str, *options: str) -> subprocess.CompletedProcess[str]:
         return self.run("announce", service, port, "--files", directory, "--vhost", f"{service}.corp.internal", "--wait-healthy=20s", *options)
 
+    def add_relay(self, target_port: int) -> int:
+        """Returns the port of a new relay to an application on 127.0.0.1."""
+        port: int = free_ports(1)[0]
+        self.run("announce", f"relay{port}", port, "--to", f"127.0.0.1:{target_port}")
+        return port
+
     def request(self, service: str, path: str, method: str = "GET", **headers: str) -> tuple[int, http.client.HTTPMessage, bytes]:
         """Returns the status, the headers and the body."""
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.proxy.values["http"], DEADLINE_S)) as connection:
@@ -83,10 +89,10 @@ def is_open(port: int) -> bool:
 
 
 @contextlib.contextmanager
-def start_machine(inherited: str) -> Iterator[Machine]:
-    """`inherited` has directives for the `http` block. The workers have no privileges."""
+def start_machine(inherited: str, build: pathlib.Path | None = None) -> Iterator[Machine]:
+    """`inherited` has directives for the `http` block. `build` selects another release. The workers have no privileges."""
     namespaces.enter()
-    with Cluster() as cluster, tempfile.TemporaryDirectory() as www:
+    with Cluster(build and build / "bin/hivemind") as cluster, tempfile.TemporaryDirectory() as www:
         os.chmod(www, 0o755)
         cluster.dir.chmod(0o755)
         port, api_port = free_ports(2)
@@ -97,5 +103,8 @@ def start_machine(inherited: str) -> Iterator[Machine]:
         until("the node is ready", node.is_healthy)
         proxy = GeneratedProxy(cluster, "c1-nginx", port)
         proxy.config = CONFIG.replace("user root", "user nobody nogroup").replace("access_log off;", f"access_log off; {inherited}")
+        if build:
+            proxy.values["module"] = build / "nginx/ngx_hivemind.so"
+            proxy.config = proxy.config.replace("load_module %(stream_module)s;", "")
         with proxy:
             yield Machine(cluster, node, proxy, pathlib.Path(www), api_port)

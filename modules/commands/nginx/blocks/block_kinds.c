@@ -13,7 +13,7 @@ static const struct hm_block_template templates[] = {
                         .write_directives = hm_files_block_write,
                         .lacks_files = hm_files_block_lacks_files,
                         .describe_unready = hm_files_block_describe_unready,
-                        .print_warnings = hm_files_block_warn_of_links},
+                        .print_warnings = hm_files_block_print_warnings},
     [HM_BLOCK_RELAY] = {.option = "--to",
                         .value = "IP:PORT",
                         .alternative = "Run the application on a machine with nginx. Or let it "
