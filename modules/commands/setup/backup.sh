@@ -5,11 +5,9 @@
 # It also copies everything to $COPY_TO: a directory, or HOST:DIRECTORY over ssh.
 # backup collect, backup copy: the two steps of `save`. hivemind-backup.service runs only the first step in its sandbox.
 # backup now: `save` for `hivemind backup`. Reads COPY_TO from the service's environment file, and reports success.
-# backup restore DIR: the last step of a restore from DIR. Recreates the datasets of the restored cluster that were dropped
-# after the backup, or whose only replica was lost with this machine's disk, and imports their rows. Backups start only
-# after this step, because earlier backups would lack these rows.
-# backup rows DIR: continues that step. Also recreates the datasets that the step deferred, once the operator has dropped them.
-# backup rows DIR DATASET: restores only DATASET, even if the cluster does not have that dataset, or the dataset is empty.
+# backup restore DIR: the last step of a restore from DIR. Runs `hivemind store restore DIR`, and then enables the daily backup,
+# because an earlier backup would lack the rows.
+# backup rows DIR [DATASET]: continues that step. Also recreates the datasets that the step deferred, once the operator has dropped them.
 set -eu
 umask 077
 here=/var/backups/hivemind
@@ -81,58 +79,12 @@ save_nginx_secrets() {
     why=$(hivemind https backup "$here" 2>&1) || fail "${why#hivemind: }"
 }
 
-size() { stat -c %s "$1" 2>/dev/null || echo 0; }
+# A build may omit the store module.
+has_store_module() { hivemind store --help >/dev/null 2>&1; }
 
-# A sole replica starts empty if its disk has failed or is not mounted. Keep a previous dump that is more than twice as
-# large.
-keep_larger() {
-    if [ "$(size "$1")" -gt $((2 * $(size "$2"))) ] && [ "$(size "$1")" -gt "$(size "$here/store/before/${1##*/}")" ]; then
-        mkdir -p "$here/store/before"
-        touch "$1" # restart its retention week; the file may be older if the replica was offline
-        mv "$1" "$here/store/before"
-    fi
-}
-
-# list_replicas [DATASET]: prints "DATASET NODE STATE" for each replica. Any node can claim the store role, so a name
-# that is invalid, and could be a path, is omitted.
-list_replicas() {
-    json=$(hivemind store status "$@" --format json) || return
-    printf '%s\n' "$json" | grep -oE '"(dataset|node|state)": *"[^"]*"' | awk -F '"' '
-        $2 != "state" { names[$2] = $4 ~ /^[A-Za-z0-9][A-Za-z0-9-]*$/ ? $4 : "" }
-        $2 == "state" && names["dataset"] != "" && names["node"] != "" { print names["dataset"], names["node"], $4 }'
-}
-
-# list_lost_datasets [DATASET]: prints the datasets that have no replica on a member with the store role.
-list_lost_datasets() {
-    list_replicas "$@" 2>/dev/null | awk '{ up[$1] += $3 != "gone" } END { for (name in up) if (!up[name]) print name }'
-}
-
-# Any node can claim the store role, list datasets and send rows indefinitely, so the copy starts after at most six
-# hours.
 save_rows() {
-    all=$(hivemind role list) || fail "cannot back up datasets: \`hivemind role list\` failed"
-    echo "$all" | grep -q '^store ' || return 0
-    all=$(list_replicas) || fail "cannot back up datasets: \`hivemind store status\` failed"
-    end=$(($(date +%s) + 21600))
-    lost=
-    for dataset in $(echo "$all" | cut -d ' ' -f 1 | sort -u); do
-        new=$here/store/$dataset.new
-        [ ! -e "$here/rows-of-$dataset" ] || { lost="$lost $dataset" && continue; }
-        left=$(((end - $(date +%s)) / 2))
-        [ "$left" -gt 0 ] || left=1 # `timeout 0` disables the timeout
-        touch "$here/failed.new" || fail "cannot back up dataset $dataset: cannot create a file in $here"
-        { timeout "$left" hivemind store export "$dataset" && rm "$here/failed.new"; } | gzip -1 | head -c "$(room)" >"$new"
-        if [ ! -e "$here/failed.new" ] && gzip -t "$new" 2>/dev/null; then
-            keep_larger "$here/store/$dataset.gz" "$new"
-            mv "$new" "$here/store/$dataset.gz"
-            rm -f "$here/deferred-$dataset"
-        else
-            rm -f "$here/failed.new" "$new"
-            lost="$lost $dataset"
-        fi
-    done
-    [ -z "$lost" ] || fail "cannot back up these datasets:$lost. Either no replica responds, a restore is incomplete (repeat \`hivemind restore\`, and run the commands that it prints), or $here has less than 1 GiB free"
-    find "$here/store" -name '*.gz' -mtime +7 -delete # dumps of dropped datasets
+    has_store_module || { echo "Warning: the backup contains no datasets, because this build lacks the store module" && return; }
+    { why=$(hivemind store backup "$here" 2>&1 >&3); } 3>&1 || fail "$(printf '%s\n' "$why" | sed 's/^hivemind: //')"
 }
 
 # Uses this machine's repository (docs/how-to/apt-repository.md) if it exists, otherwise apt's sources.
@@ -193,213 +145,25 @@ copy() {
     fi
 }
 
-# Prints a word as the shell would read it.
-quote() {
-    case $1 in
-    *[!A-Za-z0-9@:._/-]*) printf "'%s'" "$(printf %s "$1" | sed "s/'/'\\\\''/g")" ;;
-    *) printf %s "$1" ;;
-    esac
-}
-
-# Prints the other machines that have a replica of $dataset.
-list_other_replicas() {
-    all=$(list_replicas "$dataset" 2>/dev/null) || return
-    echo "$all" | awk -v own="$node" 'NF && $2 != own { printf "%s%s", n++ ? ", " : "", $2 }'
-}
-
-# defer_dataset MACHINES COMMAND [LOSS]: leaves $dataset to its replicas. A stopped machine cannot be told from a lost one, and
-# has newer rows than the backup. The next copy may replace $dir, so this machine's backup takes over the rows.
-defer_dataset() {
-    kept=$here/store/$dataset
-    [ -e "$kept.gz" ] || { cp -p "$file" "$kept.new" && mv "$kept.new" "$kept.gz"; } ||
-        fail "cannot copy the rows of dataset $dataset to $here. Check the free space of that disk, and repeat this command."
-    echo "  dataset $dataset returns if its replicas on $1 still exist. If these machines are permanently lost, or the dataset was dropped after the backup, run:"
-    printf '    %s && %s%s\n' "$2" "$again" "${3:+  # $3}"
-}
-
-# Succeeds if a store node has seen that $dataset was dropped after the backup, so that no replica can return.
-was_dropped() { hivemind store status "$dataset" --format json 2>/dev/null | grep -q '"dropped": *true'; }
-
-# The progress file exists from the first change of a dataset until its last row. Its first line is "dropped", or the hash
-# of the dump for which the dataset was created. Each further line is a number of finished lines of that dump.
-write_progress() {
-    { echo "$1" >"$progress.new" && sync "$progress.new" && mv "$progress.new" "$progress"; } ||
-        fail "cannot restore dataset $dataset: cannot write a file in $here"
-}
-
-# Drops $dataset in order to create it again.
-drop_dataset() {
-    write_progress dropped
-    has_dropped=yes
-    hivemind store drop "$dataset" --yes >/dev/null 2>&1 || true
-}
-
-# Tries to create $dataset, and sets $why on failure. Sets $absent instead if the restored cluster does not have the
-# dataset: its dump is from before a drop, or is newer than the restored state.
-create_dataset() {
-    absent=
-    why=$(list_replicas 2>&1) || return 1
-    if echo "$why" | grep -q "^$dataset "; then
-        why=$(hivemind store create "$dataset" 2>&1 >/dev/null) && write_progress "$hash"
-        return
-    fi
-    why=
-    if [ -z "$requested" ] && [ -z "$has_dropped" ]; then
-        [ "$(date +%s)" -ge "$followed_at" ] || return 1 # the dataset may only seem to be missing
-        [ -e "$here/deferred-$dataset" ] || [ -e "$progress" ] || { absent=yes && return 1; }
-    fi
-    write_progress "$hash" # first, because a command that fails or is interrupted may have created the dataset
-    why=$(hivemind store create "$dataset" 2>&1 >/dev/null)
-}
-
-# accept_dataset ROWS: decides about $dataset, which responds with these rows. Succeeds if it gets the rows of the backup.
-# An empty dataset can be in use, like a queue whose jobs are complete.
-accept_dataset() {
-    begun=$(head -n 1 "$progress" 2>/dev/null)
-    if [ "$begun" = "$hash" ]; then
-        continues=yes
-        return 0
-    fi
-    if [ -n "$requested" ] && [ "$1" = '[]' ]; then
-        write_progress "$hash"
-        return 0
-    fi
-    [ "$begun" != dropped ] || rm "$progress"
-    if [ "$1" = '[]' ]; then
-        echo "  dataset $dataset is available, and stays empty. If you need its rows of $saved_at, run:"
-        printf '    %s %s\n' "$again" "$(quote "$dataset")"
-    elif [ -n "$requested" ] || [ -e "$progress" ]; then
-        echo "  dataset $dataset keeps its current rows. To replace them with the rows of $saved_at, run:"
-        printf '    hivemind store drop %s --yes && %s %s  # deletes the current rows\n' "$(quote "$dataset")" "$again" "$(quote "$dataset")"
-    else
-        echo "  dataset $dataset keeps its current rows"
-    fi
-    [ ! -e "$progress" ] || echo "  An earlier restore of dataset $dataset is incomplete, so backups omit the dataset. To keep the dataset as it is, delete $progress."
-    return 1
-}
-
-# Creates $dataset if it needs the rows of the backup. Returns 1 if it does not.
-prepare_dataset() {
-    tries=0
-    until create_dataset; do
-        if [ -n "$absent" ]; then
-            echo "  dataset $dataset was not imported, because the restored cluster does not have it. If you need its rows of $saved_at, and no machine has newer rows, run:"
-            printf '    %s %s\n' "$again" "$(quote "$dataset")"
-            return 1
-        fi
-        roles=$(hivemind role list) || fail "cannot restore dataset $dataset: \`hivemind role list\` failed. Repeat this command."
-        if ! echo "$roles" | grep -q '^store '; then
-            defer_dataset "the machines that had the store role" "hivemind role add store"
-            return 1
-        fi
-        tries=$((tries + 1))
-        offline=
-        if [ -n "$(list_lost_datasets "$dataset")" ]; then
-            offline=yes
-        elif rows=$(hivemind store list "$dataset" --last 1 --format json 2>/dev/null); then
-            accept_dataset "$rows"
-            return
-        fi
-        if [ -n "$offline" ] && [ $tries -lt 60 ] && was_dropped; then
-            drop_dataset
-            continue
-        fi
-        # The restored node has a new ID, and needs a moment to reclaim a replica that is still on its disk.
-        for replica in "/var/lib/hivemind/$node/store/$dataset"-????????????????.db; do
-            if [ -e "$replica" ] && [ $tries -lt 10 ]; then offline=; fi
-        done
-        if others=$(list_other_replicas); then
-            if [ -z "$others" ] && [ -n "$offline" ]; then
-                drop_dataset
-            elif [ -n "$others" ] && { [ -n "$offline" ] || [ "$(date +%s)" -ge "$detected_at" ]; }; then
-                touch "$here/deferred-$dataset" || fail "cannot restore dataset $dataset: cannot create a file in $here"
-                defer_dataset "$others" "hivemind store drop $dataset --yes" "discards the rows that were written after the backup"
-                return 1
-            fi
-        fi
-        [ $tries -lt 60 ] || fail "cannot restore dataset $dataset: $why"
-        sleep 1
-    done
-}
-
-# Prints the dump. Applications may have deleted or written rows since an interruption, so a continued import gets an empty
-# line in place of each finished line, and of each row that $dataset has. The key "merge" continues the preceding row.
-print_remaining_rows() {
-    [ -n "$continues" ] || { gzip -dc "$file"; return; }
-    finished=$(sed 1d "$progress" | grep -axE '[0-9]+' | sort -n | tail -n 1)
-    gzip -dc "$file" | DATASET=$dataset LC_ALL=C awk -v finished="${finished:-0}" '
-        function key(line) { return match(line, /^[{]"put":"([^"\\]|\\.)*"/) ? substr(line, 1, RLENGTH) : "" }
-        BEGIN {
-            command = "hivemind store export \"$DATASET\" </dev/null"
-            while ((command | getline line) > 0) if (key(line) != "") has[key(line)] = 1
-            if (close(command)) exit 1
-        }
-        /^[{]"merge":/ { print (NR <= finished || skips_rest ? "" : $0); next }
-        {
-            exists = key($0) in has
-            skips_rest = exists && NR > finished + 1 # otherwise the interrupted import has begun the row
-            print (NR <= finished || exists ? "" : $0)
-        }'
-}
-
-import_rows() {
-    touch "$here/failed.new" &&
-        { print_remaining_rows && rm "$here/failed.new"; } | hivemind store import "$dataset" --progress >>"$progress" &&
-        [ ! -e "$here/failed.new" ] && gzip -t "$file"
-}
-
-# The command can be repeated after an interruption.
-restore_dataset() {
-    progress=$here/rows-of-$dataset
-    saved_at=$(date -r "$file" '+%F %R')
-    hash=$(sha256sum <"$file") || fail "cannot restore dataset $dataset: cannot read $file"
-    hash=${hash%% *}
-    continues=
-    has_dropped=
-    prepare_dataset || return 0
-    rm -f "$here/deferred-$dataset"
-    import_rows ||
-        fail "dataset $dataset was only partly restored. Repeat this command, or to keep the dataset as it is, delete $progress first."
-    rm "$progress"
-    echo "  restored dataset $dataset from the backup of $saved_at" || true
-}
-
-restore_rows() {
-    dir=$(realpath -s "$1")
-    [ -d "$dir" ] || dir=$(dirname "$dir")
-    again="$(quote "$(realpath "$0")") rows $(quote "$dir")"
-    node=$(hivemind control status --local --format json 2>/dev/null | sed -n 's/.*"reported_by": "\([A-Za-z0-9-]*\).*/\1/p')
-    detected_at=$(($(date +%s) + 60)) # enough time for the cluster to detect the lost nodes
-    followed_at=$(($(date +%s) + 5))  # enough time for running store nodes to load the restored state
-    requested=${2:-}
-    [ -z "$requested" ] || [ -e "$dir/store/$requested.gz" ] || fail "cannot restore dataset $requested: $dir/store has no dump of that name"
-    failed=
-    for file in "$dir"/store/*.gz; do
-        [ -e "$file" ] || break
-        dataset=$(basename "$file" .gz)
-        [ "${requested:-$dataset}" = "$dataset" ] || continue
-        (restore_dataset) || failed="$failed $dataset"
-    done
-    for dataset in $(list_lost_datasets); do
-        [ -e "$dir/store/$dataset.gz" ] || echo "  dataset $dataset has no running replica, and its rows are not in $dir"
-    done
-    [ -z "$failed" ] || fail "cannot restore these datasets:$failed. The other datasets are not affected."
-}
-
 # Several nodes may run on this machine. Use the node that has the control plane's log.
 for HIVEMIND_SOCKET in /run/hivemind/*.sock ''; do # no socket: the command reports why the node is not running
     export HIVEMIND_SOCKET
     if hivemind control status --local >/dev/null 2>&1; then break; fi
 done
-mkdir -p "$here/store"
-exec 9>"$here.lock" # concurrent runs would share files; any user could lock a directory
-flock -w 60 9 || fail "another backup or restore is running on this machine. To stop a backup, run \`systemctl stop hivemind-backup\`."
 if [ "$1" = restore ]; then rm -f "$here"/deferred-*; fi # left by an earlier restore
 if [ "$1" = restore ] || [ "$1" = rows ]; then
-    restore_rows "$2" "${3:-}"
+    shift
+    if has_store_module; then
+        hivemind store restore "$@" # takes the lock itself
+    else
+        echo "Warning: no dataset was restored, because this build lacks the store module"
+    fi
     systemctl enable --quiet --now hivemind-backup.timer 2>/dev/null || true # mask the timer to disable backups
     exit
 fi
+mkdir -p "$here/store"
+exec 9>"$here.lock" # concurrent runs would share files; any user could lock a directory
+flock -w 60 9 || fail "another backup or restore is running on this machine. To stop a backup, run \`systemctl stop hivemind-backup\`."
 if [ "$1" = now ] && [ -e /etc/hivemind/backup.conf ]; then
     COPY_TO=$(sed -n 's/^[[:space:]]*COPY_TO[[:space:]]*=//p' /etc/hivemind/backup.conf | tail -n 1 | xargs)
 fi
