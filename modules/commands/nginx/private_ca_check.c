@@ -1,6 +1,6 @@
 /* The doctor check for the private CAs. */
 #include "modules/commands/nginx/admin.h"
-#include "modules/lib/installer/nginx_secrets.h"
+#include "modules/lib/installer/role_secrets.h"
 #include "ngx_hivemind/protocol/requests.h"
 
 #include <hivemind/json.h>

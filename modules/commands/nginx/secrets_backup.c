@@ -2,7 +2,7 @@
 
 #include "core/io/disk/key_file.h"
 #include "core/plugin_host/command_line/cli.h"
-#include "modules/lib/installer/nginx_secrets.h"
+#include "modules/lib/installer/role_secrets.h"
 
 #include <string.h>
 

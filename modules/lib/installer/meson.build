@@ -2,9 +2,9 @@
 installer_lib = static_library('hm_installer',
   'nginx_generator.c',
   'nginx_listeners.c',
-  'nginx_secrets.c',
   'node_keys.c',
   'plan.c',
+  'role_secrets.c',
   'service_readiness.c',
   'step_actions.c',
   c_args: section_args, dependencies: module_headers + [jansson, sodium])

@@ -7,7 +7,7 @@
 #include "core/io/os/process.h"
 #include "core/io/os/text_file.h"
 #include "core/plugin_host/command_line/cli.h"
-#include "modules/lib/installer/nginx_secrets.h"
+#include "modules/lib/installer/role_secrets.h"
 #include "modules/lib/installer/service_readiness.h"
 #include "ngx_hivemind/config_reader/node_user.h"
 

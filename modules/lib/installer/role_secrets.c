@@ -1,4 +1,4 @@
-#include "modules/lib/installer/nginx_secrets.h"
+#include "modules/lib/installer/role_secrets.h"
 
 #include "core/io/machine/generated_file.h"
 #include "core/io/os/text_file.h"
