@@ -284,11 +284,11 @@ static enum hm_status restore_log(const struct restore_job *restoring,
     return status == HM_OK ? write_logs(restoring) : status;
 }
 
-/* Returns true if the configuration declares a service with this name. The port is ignored,
- * because it may have changed. */
-static bool is_declared(const struct hm_name *declared, size_t count, const struct hm_name *name)
+/* Returns true if the configuration declares this instance. */
+static bool is_declared(const struct hm_restore_config *config, const struct hm_service *service)
 {
-    return HM_FIND(declared, count, one, hm_name_equal_nocase(one, name)) != NULL;
+    return HM_FIND(config->declared, config->declared_count, one,
+                   one->port == service->port && hm_name_equal_nocase(&one->name, &service->name));
 }
 
 /* Returns the last config of the host with this node's name, in `arena`. The config is empty if the
@@ -320,8 +320,7 @@ struct hm_node_announcements hm_restore_list_services(const struct hm_restore_co
     struct hm_node_announcements list = {0};
     list.services = hm_arena_alloc(arena, host.services_count + 1, sizeof *list.services);
     HM_EACH(host.services, host.services_count, service) {
-        if (!hm_instance_is_lost(service) &&
-            !is_declared(config->declared, config->declared_count, &service->name)) {
+        if (!hm_instance_is_lost(service) && !is_declared(config, service)) {
             list.services[list.services_count] = *service;
             list.services[list.services_count++].draining = false;
         }

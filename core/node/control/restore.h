@@ -23,8 +23,8 @@ struct hm_restore_config {
     /* The directory already has the announcements file of role host, which is newer than the
      * backup. */
     bool has_announcements;
-    bool has_drains;                /* likewise, for the file with the drained instances */
-    const struct hm_name *declared; /* names of the services in the node's configuration */
+    bool has_drains;                   /* likewise, for the file with the drained instances */
+    const struct hm_service *declared; /* names and ports in the node's configuration */
     size_t declared_count;
 };
 

@@ -1,4 +1,4 @@
-/* Check for the daily backup of a control node (modules/commands/setup/backup.sh). */
+/* Check for the daily backup (modules/commands/setup/backup.sh). */
 #include "core/io/machine/systemd.h"
 #include "core/io/os/text_file.h"
 #include "modules/commands/doctor/checks.h"
@@ -19,10 +19,11 @@ void hm_check_backups(struct hm_doctor *doctor)
     struct stat last = {0};
     struct stat copied;
     HM_LOCAL(hm_buf, settings);
-    if (doctor->systemd && hm_doctor_has_role(doctor, "control")) {
+    const bool is_control = hm_doctor_has_role(doctor, "control");
+    if (doctor->systemd) {
         hm_unit_query("hivemind-backup.timer", &timer);
     }
-    if (strcmp(timer.file, "disabled") == 0) {
+    if (is_control && strcmp(timer.file, "disabled") == 0) {
         hm_doctor_note(
             doctor, "daily backups are disabled on this control node. Enable them with `systemctl "
                     "enable --now hivemind-backup.timer`, or mask the timer to suppress this note");
@@ -31,7 +32,8 @@ void hm_check_backups(struct hm_doctor *doctor)
         return;
     }
     hm_unit_query("hivemind-backup.service", &service);
-    (void)stat(HM_SETUP_BACKUPS "/control.backup", &last);
+    (void)stat(is_control ? HM_SETUP_BACKUPS "/control.backup" : HM_SETUP_BACKUPS "/machine",
+               &last);
     (void)hm_text_read(SETTINGS, &settings);
     if (strcmp(service.active, "activating") != 0 &&
         stat(HM_SETUP_BACKUPS "/copied", &copied) == 0 && copied.st_mtime < last.st_mtime) {
@@ -45,7 +47,7 @@ void hm_check_backups(struct hm_doctor *doctor)
             doctor, "backups are stored only on this machine. Set COPY_TO=DESTINATION in " SETTINGS
                     ", or set an empty COPY_TO= to suppress this note");
     }
-    if (last.st_mtime && access(HM_SETUP_BACKUPS "/packages", F_OK) != 0) {
+    if (is_control && last.st_mtime && access(HM_SETUP_BACKUPS "/packages", F_OK) != 0) {
         hm_doctor_note(doctor,
                        "the daily backup does not include the Hivemind packages, which you need to "
                        "restore onto a new machine. Copy the .deb files or the tarball to "

@@ -459,7 +459,7 @@ static int configure_nginx(struct hm_setup_steps *steps)
     }
     code = prepare_node(steps);
     if (code == EXIT_OK) {
-        bool has_new_secrets = plan->request->backup && hm_setup_restore_nginx_secrets(plan);
+        bool has_new_secrets = plan->request->backup_key && hm_setup_restore_nginx_secrets(plan);
         if (has_new_secrets) {
             hm_setup_print(steps, "restored the secrets that decrypt the TLS keys");
         }

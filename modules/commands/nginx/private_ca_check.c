@@ -1,6 +1,5 @@
 /* The doctor check for the private CAs. */
 #include "modules/commands/nginx/admin.h"
-#include "modules/lib/installer/role_secrets.h"
 #include "ngx_hivemind/protocol/requests.h"
 
 #include <hivemind/json.h>
@@ -41,9 +40,8 @@ static void check_root(struct hm_doctor *doctor, const json_t *root, const char 
                               "the root");
     } else if (json_is_false(json_object_get(root, "in_backup"))) {
         hm_doctor_note(doctor,
-                       "no control node runs nginx, so the daily backup cannot restore the private "
-                       "CA of %s. Keep a secret copy of " HM_NGINX_SECRETS_PATH
-                       " from an nginx machine",
+                       "no control node runs nginx, so their backups cannot restore the private CA "
+                       "of %s. Also back up one nginx machine: see `hivemind help backup`",
                        zone);
     }
     json_int_t begins_s = json_integer_value(json_object_get(root, "begins"));

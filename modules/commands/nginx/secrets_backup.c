@@ -14,7 +14,8 @@ static int run_backup(struct hm_cli *cli)
     enum hm_status status = hm_key_file_read(HM_SETUP_KEY, &key, &error);
     if (status == HM_OK) {
         hm_buf_clear(&error); /* the warning about a key rotation */
-        status = hm_nginx_secrets_save(HM_SETUP_NGINX_DATA "/node", directory, &key, &error);
+        status = hm_role_secrets_save(HM_NGINX_SECRETS_FILE, HM_NGINX_NODE_DATA, directory, &key,
+                                      &error);
     }
     if (status != HM_OK) {
         return hm_cli_error(cli, status, "cannot back up the secrets of nginx: %s",
@@ -37,7 +38,7 @@ const struct hm_cli_command hm_https_backup_command = {
     .help = "save the secrets that decrypt the private keys (as root, where nginx runs)",
     .doc = "Save the secrets with which nginx decrypts the private CAs and the certificates. The "
            "file in DIRECTORY is encrypted with the cluster key, and keeps its earlier secrets. "
-           "`hivemind backup` runs this command, and `hivemind restore` installs the secrets.",
+           "`hivemind backup` writes the same file, and `hivemind restore` installs the secrets.",
     .example = "/var/backups/hivemind",
     .run = run_backup,
 };

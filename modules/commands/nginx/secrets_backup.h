@@ -1,4 +1,4 @@
-/* `hivemind https backup`, which the daily backup runs. */
+/* `hivemind https backup`. */
 #pragma once
 
 #include <hivemind/command.h>

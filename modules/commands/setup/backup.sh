@@ -1,13 +1,14 @@
 #!/bin/sh
-# backup save: the daily backup of a control node. It writes to /var/backups/hivemind
-# the control plane (control.backup, and a file for each weekday), the root keys (root.key, previous-root.keys), the encrypted
-# secrets of this machine's nginx (nginx-keys-ID), the rows of all datasets (store/), and the packages for a new machine.
+# backup save: the daily backup. It writes to /var/backups/hivemind this machine's configuration (machine) and the secrets of its
+# roles (dns-keys-ID, nginx-keys-ID), all encrypted. A control node adds the control plane (control.backup, and a file for each
+# weekday), the root keys (root.key, previous-root.keys), the rows of all datasets (store/), and the packages for a new machine.
 # It also copies everything to $COPY_TO: a directory, or HOST:DIRECTORY over ssh.
 # backup collect, backup copy: the two steps of `save`. hivemind-backup.service runs only the first step in its sandbox.
 # backup now: `save` for `hivemind backup`. Reads COPY_TO from the service's environment file, and reports success.
 # backup restore DIR: the last step of a restore from DIR. Runs `hivemind store restore DIR`, and then enables the daily backup,
 # because an earlier backup would lack the rows.
 # backup rows DIR [DATASET]: continues that step. Also recreates the datasets that the step deferred, once the operator has dropped them.
+# backup datasets DIR: like `restore`, for a setup that has failed. Does not enable the daily backup.
 set -eu
 umask 077
 here=/var/backups/hivemind
@@ -22,61 +23,16 @@ fail() {
 # Prints the space that the backup may still use.
 room() { df --output=avail "$here" | awk -v kept=$reserve 'END { print ($1 > kept ? $1 - kept : 0) "K" }'; }
 
-# Reads a backup's cluster ID and source node. Both are used in commands, and come from a node that is not root.
-about() { hivemind control backup --check "$1" --format json 2>/dev/null | sed -n 's/^  "cluster": "\([0-9a-f]*\).*/\1/p; s/^  "node": "\([A-Za-z0-9-]*\).*/\1/p'; }
+# report_failure COMMAND..: runs a command of Hivemind, and fails with its error messages.
+report_failure() {
+    { why=$("$@" 2>&1 >&3); } 3>&1 || fail "$(printf '%s\n' "$why" | sed 's/^hivemind: //')"
+}
 
-# A recreated log has index 0.
-has_names() { hivemind control backup --check "$1" 2>/dev/null | grep -qE '^role\.names +[0-9]+ +[1-9]'; }
-
-# Keeps the backup of this machine's previous cluster in addition to the current cluster's backup.
-save_control() {
-    new=$here/control.new
-    if ! why=$(timeout 1h hivemind control backup "$new" 2>&1); then
+save_state() {
+    if ! why=$(timeout 1h hivemind control backup "$here/control.new" 2>&1); then
         why=${why#hivemind: }
         fail "backup failed: ${why#not found: }"
     fi
-    cluster=$(about "$new" | head -n 1)
-    before=$(about "$here/control.backup" | head -n 1)
-    [ -n "$cluster" ] || fail "backup failed: cannot read the file that was just written to $here"
-    if [ "${before:-$cluster}" != "$cluster" ]; then
-        rm -rf "$here-$before"
-        mv "$here" "$here-$before"
-        mkdir -p "$here/store"
-        mv "$here-$before/control.new" "$new"
-    fi
-    if has_names "$here/control.backup" && ! has_names "$new"; then # the names nodes are lost: keep the previous backup
-        ln -f "$here/control.backup" "$here/control-names.backup"
-    fi
-    mv "$new" "$here/control.backup"
-    ln -f "$here/control.backup" "$here/control-$(date +%u).backup"
-}
-
-# After a key rotation, earlier backups still need the replaced root key. No key is ever deleted, because the operator may
-# have archived backups that this script does not know.
-retain_replaced_key() {
-    if [ ! -e "$here/root.key" ] || cmp -s "$here/root.key" "$here/key.new"; then return 0; fi
-    previous=$here/previous-root.keys
-    { touch "$previous" && sort -u "$previous" "$here/root.key" >"$previous.new" && sync "$previous.new" && mv "$previous.new" "$previous"; } ||
-        fail "backup failed: cannot save the previous root key in $previous. Check the free space of that disk"
-}
-
-# A restore needs the root key. /var/lib/hivemind/NAME is the data directory, or a link to it.
-save_key() {
-    key=/var/lib/hivemind/$(about "$here/control.backup" | tail -n 1)/root.key
-    dd if="$key" iflag=nofollow,nonblock bs=100 count=1 2>/dev/null | grep -xE 'root:[0-9a-f]{64}' >"$here/key.new" ||
-        { rm "$here/key.new" && echo "Warning: cannot read $key, so it is not in the backup. A restore needs a copy of the root key, such as the file of control.root_key" && return; }
-    retain_replaced_key
-    mv "$here/key.new" "$here/root.key"
-}
-
-# The private CAs and the uploaded certificates are encrypted with these secrets. Call after save_control, so that the
-# secrets are at least as new as the records.
-save_nginx_secrets() {
-    secrets=/var/lib/nginx/hivemind/node/nginx-keys
-    [ -e $secrets ] || return 0
-    [ -e /etc/hivemind/cluster.key ] ||
-        { echo "Warning: $secrets is not in the backup, because /etc/hivemind/cluster.key does not exist. Keep a secret copy of that file" && return; }
-    why=$(hivemind https backup "$here" 2>&1) || fail "${why#hivemind: }"
 }
 
 # A build may omit the store module.
@@ -84,7 +40,7 @@ has_store_module() { hivemind store --help >/dev/null 2>&1; }
 
 save_rows() {
     has_store_module || { echo "Warning: the backup contains no datasets, because this build lacks the store module" && return; }
-    { why=$(hivemind store backup "$here" 2>&1 >&3); } 3>&1 || fail "$(printf '%s\n' "$why" | sed 's/^hivemind: //')"
+    report_failure hivemind store backup "$here"
 }
 
 # Uses this machine's repository (docs/how-to/apt-repository.md) if it exists, otherwise apt's sources.
@@ -122,7 +78,7 @@ there() {
 # The destination may not support hard links (exFAT) or owners (NFS).
 copy() {
     case $COPY_TO in *[!A-Za-z0-9@:._/-]*) fail "invalid COPY_TO=$COPY_TO: use only letters, digits and the characters @:._/-" ;; esac
-    name=hivemind-$(about "$here/control.backup" | tac | xargs | tr ' ' -)
+    name=hivemind-$(cat "$here/origin")
     seen=:
     case $COPY_TO in *:*) move='mv' ;; *) move='mv -T' ;; esac # -T keeps root from following a link; a server's mv may lack the option
     if grep -qsxF "$COPY_TO" "$here/copied"; then
@@ -150,18 +106,19 @@ for HIVEMIND_SOCKET in /run/hivemind/*.sock ''; do # no socket: the command repo
     export HIVEMIND_SOCKET
     if hivemind control status --local >/dev/null 2>&1; then break; fi
 done
-if [ "$1" = restore ]; then rm -f "$here"/deferred-*; fi # left by an earlier restore
-if [ "$1" = restore ] || [ "$1" = rows ]; then
+if [ "$1" = restore ] || [ "$1" = datasets ]; then rm -f "$here"/deferred-*; fi # left by an earlier restore
+if [ "$1" = restore ] || [ "$1" = rows ] || [ "$1" = datasets ]; then
+    verb=$1
     shift
     if has_store_module; then
         hivemind store restore "$@" # takes the lock itself
     else
         echo "Warning: no dataset was restored, because this build lacks the store module"
     fi
-    systemctl enable --quiet --now hivemind-backup.timer 2>/dev/null || true # mask the timer to disable backups
+    [ "$verb" = datasets ] || systemctl enable --quiet --now hivemind-backup.timer 2>/dev/null || true # mask the timer to disable backups
     exit
 fi
-mkdir -p "$here/store"
+mkdir -p "$here"
 exec 9>"$here.lock" # concurrent runs would share files; any user could lock a directory
 flock -w 60 9 || fail "another backup or restore is running on this machine. To stop a backup, run \`systemctl stop hivemind-backup\`."
 if [ "$1" = now ] && [ -e /etc/hivemind/backup.conf ]; then
@@ -172,11 +129,16 @@ if [ "$1" = copy ]; then
     code=$(cat "$RUNTIME_DIRECTORY/code")
 else
     rm -rf "$here"/*.new* "$here"/store/*.new # left by an interrupted backup
-    save_control
-    save_key
-    (save_nginx_secrets) || code=1
-    (save_packages) || code=1
-    (save_rows) || code=1
+    is_control=
+    if [ -n "$HIVEMIND_SOCKET" ] || hivemind backup --needs-state; then is_control=yes; fi
+    [ -z "$is_control" ] || save_state
+    (report_failure hivemind backup --save-node "$here") || code=1
+    if [ -e "$here/control.new" ] || [ ! -e "$here/origin" ]; then exit 1; fi # the directory may still belong to another cluster
+    if [ -n "$is_control" ]; then
+        mkdir -p "$here/store"
+        (save_packages) || code=1
+        (save_rows) || code=1
+    fi
 fi
 if [ "$1" = collect ]; then # systemd would skip the copy after a failure, so the copy reports the failure
     echo "$code" >"$RUNTIME_DIRECTORY/code"

@@ -1,7 +1,9 @@
 /* `hivemind init` and `hivemind restore`: set up this machine as the first node of a new or a
  * restored cluster. */
 #include "core/io/disk/key_file.h"
+#include "core/state/authorization/authorization.h"
 #include "modules/commands/authorization/join_token.h"
+#include "modules/commands/setup/backup/machine_restore.h"
 #include "modules/commands/setup/commands.h"
 #include "modules/commands/setup/script_runner.h"
 #include "modules/commands/setup/setup.h"
@@ -14,9 +16,11 @@
 
 #include <libgen.h>
 #include <limits.h>
+#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #define ANSWER_MS 5000
@@ -44,6 +48,7 @@ static const struct argp_option options[] = {
     {"key", KEY_KEY, "KEYFILE|-", 0,
      "File with the cluster key for a restore, or - to be prompted. Backups do not contain the key "
      "(default: " HM_SETUP_KEY ")"},
+    HM_MACHINE_RESTORE_OPTIONS,
     {0},
 };
 
@@ -55,6 +60,8 @@ struct init {
     char backup_file[PATH_MAX]; /* the storage of setup.backup_directory */
     struct hm_key key;
     struct hm_root_key root_key; /* from the directory of the backup */
+    struct hm_machine_restore machine;
+    struct hm_name name; /* the storage of setup.name, if the backup determines the name */
 };
 
 static void parse_option(struct hm_invocation *invocation, int key, char *text,
@@ -85,6 +92,7 @@ static void check_init_options(struct hm_invocation *invocation, struct argp_sta
         !hm_invocation_option(invocation, KEY_RESTORE)) {
         argp_error(state, "--replace requires --restore");
     }
+    hm_machine_restore_check_options(invocation, KEY_RESTORE, state);
 }
 
 /* ---- a backup ---- */
@@ -110,6 +118,15 @@ static enum hm_status prompt_for_key(struct hm_key *key, struct hm_buf *error)
     return status;
 }
 
+/* Returns true if the file `machine` requires the key. That key is also accepted for the earlier
+ * states in the same directory. */
+static bool is_key_of_machine(const struct init *init)
+{
+    const struct hm_machine_header *header = &init->machine.archive.header;
+    return init->machine.has_header &&
+           (hm_key_id(&init->key) == header->key || hm_key_second_id(&init->key) == header->key);
+}
+
 static int read_key(struct init *init, const char *file, const char *backup)
 {
     HM_LOCAL(hm_buf, error);
@@ -126,7 +143,8 @@ static int read_key(struct init *init, const char *file, const char *backup)
             "copy is left, see `hivemind help restore`");
     } else if (status != HM_OK && error.size) {
         hm_print_error("%s", hm_buf_text(&error));
-    } else if (status == HM_OK && wanted && hm_key_id(&init->key) != wanted) {
+    } else if (status == HM_OK && wanted && hm_key_id(&init->key) != wanted &&
+               !is_key_of_machine(init)) {
         hm_print_error(
             "cannot restore: %s contains cluster key %08x, but the backup %s requires key "
             "%08x. Specify the correct key with `--key KEYFILE`. If the keys were rotated "
@@ -155,20 +173,67 @@ static void read_backup_zones(struct init *init)
     }
 }
 
-/* Finds the roles that the machine with this name had in the backup. */
-static void read_backup_roles(struct init *init)
+static bool is_known_name(const struct init *init, const struct hm_name *name)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_host_state host;
+    const struct hm_state *state = init->backup.state;
+    const struct hm_members *members = &hm_state_view(state)->members;
+    const struct hm_name nginx = hm_authorization_nginx_of(name);
+    return hm_members_find_name(members, name) || hm_members_find_name(members, &nginx) ||
+           hm_state_failed_host_config(state, name, &arena, &host);
+}
+
+/* Returns the name of the backup's only control node, or NULL. */
+static const struct hm_name *find_only_control(const struct init *init)
 {
     const struct hm_members *members = &hm_state_view(init->backup.state)->members;
-    struct hm_name name = init->setup.name ? hm_name_of(init->setup.name) : hm_setup_default_name();
+    const struct hm_name *name = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        if (hm_member_has_role(members->items[i], "control")) {
+            name = &members->items[i]->name;
+            count++;
+        }
+    }
+    return count == 1 && hm_name_is_label(name) ? name : NULL;
+}
+
+/* A new machine replaces the only control node, whatever its host name. One of several control
+ * nodes might only be stopped, so the operator must name that node. */
+static void choose_name(struct init *init, const struct hm_setup_plan *existing)
+{
+    const struct hm_name *only_control = find_only_control(init);
+    init->name = hm_setup_default_name();
+    if (init->setup.name) {
+        (void)!hm_name_set(&init->name, init->setup.name, strlen(init->setup.name));
+    } else if (access(HM_SETUP_FILE, F_OK) == 0) {
+        init->name = existing->name;
+    } else if (only_control && !is_known_name(init, &init->name)) {
+        fprintf(init->setup.dry_run ? stderr : stdout,
+                "  this machine takes the name %s of the backup's only control node\n",
+                only_control->text);
+        init->name = *only_control;
+        init->setup.name = init->name.text;
+    }
+}
+
+/* Finds the roles that the machine with this name had in the backup. */
+static void read_backup_roles(struct init *init, const struct hm_setup_plan *existing)
+{
+    const struct hm_members *members = &hm_state_view(init->backup.state)->members;
     struct hm_token_spec was = {0};
     for (size_t i = 0; i < members->count; i++) {
-        hm_token_copy_roles(&was, name.text, members->items[i]);
+        hm_token_copy_roles(&was, init->name.text, members->items[i]);
     }
     init->setup.former_roles = was.role_count && was.nginx ? HM_SETUP_NGINX : 0;
     for (uint32_t i = 0; i < was.role_count; i++) {
         unsigned role = hm_setup_role_of(&was.roles[i].name);
         init->setup.former_roles |= role;
-        if (role == 0) {
+        bool is_configured = init->machine.installs ||
+                             HM_FIND(existing->settings.roles, existing->settings.role_count, one,
+                                     hm_name_equal(one, &was.roles[i].name));
+        if (role == 0 && !is_configured) {
             printf(
                 "  role %s was not restored because it needs settings. Add them to " HM_SETUP_FILE
                 ", then run:\n"
@@ -178,6 +243,17 @@ static void read_backup_roles(struct init *init)
     }
 }
 
+/* The old key of a rotation restores an earlier state, but cannot open the file `machine`. */
+static int open_machine(struct init *init)
+{
+    const uint32_t wanted = init->backup.file.head.key;
+    const bool has_key_of_state = wanted == 0 || hm_key_id(&init->key) == wanted;
+    int code = hm_machine_restore_open(&init->machine, &init->key, has_key_of_state);
+    init->setup.has_rotated_keys = !has_key_of_state && init->machine.is_open;
+    return code;
+}
+
+/* Verifies the backup and the key. */
 static int read_backup(struct hm_invocation *invocation)
 {
     struct init *init = invocation->own;
@@ -185,28 +261,54 @@ static int read_backup(struct hm_invocation *invocation)
     HM_LOCAL(hm_buf, path);
     struct stat about;
     if (stat(file, &about) == 0 && S_ISDIR(about.st_mode)) {
+        hm_buf_printf(&path, "%s/" HM_MACHINE_FILE, file);
+        bool has_machine = access(hm_buf_text(&path), F_OK) == 0;
+        hm_buf_clear(&path);
         hm_buf_printf(&path, "%s/control.backup", file);
+        if (has_machine && access(hm_buf_text(&path), F_OK) != 0) {
+            hm_print_error("cannot restore the cluster: %s has no control.backup. If it is the "
+                           "backup of a machine without role control, first restore the backup of "
+                           "a control node. Then run `hivemind join TOKEN --restore DIR` here",
+                           file);
+            return EXIT_NOT_FOUND;
+        }
         file = hm_buf_text(&path);
-    }
-    int code = hm_backup_reader_load(file, true, &init->backup);
-    if (code == EXIT_OK) {
-        code = read_key(init, hm_invocation_option(invocation, KEY_KEY), file);
-    }
-    if (code == EXIT_OK) {
-        read_backup_roles(init);
-    }
-    if (code == EXIT_OK && init->setup.zone_count == 0 && access(HM_SETUP_FILE, F_OK) != 0) {
-        read_backup_zones(init);
     }
     snprintf(init->backup_file, sizeof init->backup_file, "%s", file);
     init->setup.backup_directory = dirname(init->backup_file);
     init->setup.backup = &init->backup;
     init->setup.replaces = hm_invocation_option(invocation, KEY_REPLACE) != NULL;
     init->setup.key = &init->key;
+    init->setup.backup_key = &init->key;
+    init->machine = (struct hm_machine_restore){.invocation = invocation, .setup = &init->setup};
+    int code = hm_backup_reader_load(file, true, &init->backup);
+    if (code == EXIT_OK && strcmp(file, "-") != 0) {
+        code = hm_machine_restore_read(&init->machine, init->backup.file.head.cluster);
+    }
+    if (code == EXIT_OK) {
+        code = read_key(init, hm_invocation_option(invocation, KEY_KEY), file);
+    }
+    if (code == EXIT_OK) {
+        code = open_machine(init);
+    }
     if (code == EXIT_OK && hm_restore_find_backup_root_key(file, &init->key, &init->root_key)) {
         init->setup.root_key = &init->root_key;
     }
     return code;
+}
+
+/* Completes the setup's request with what the backup knows about this machine. */
+static void adopt_backup(struct init *init)
+{
+    HM_LOCAL(hm_setup_plan, existing);
+    (void)hm_setup_read_existing_node(&existing); /* the setup reports an invalid file */
+    choose_name(init, &existing);
+    hm_machine_restore_decide(&init->machine, &init->name,
+                              init->setup.roles != 0 || init->setup.zone_count > 0);
+    read_backup_roles(init, &existing);
+    if (init->setup.zone_count == 0 && access(HM_SETUP_FILE, F_OK) != 0) {
+        read_backup_zones(init);
+    }
 }
 
 /* ---- the command ---- */
@@ -273,11 +375,37 @@ static void report_restore(const char *socket)
     offer_token(socket);
 }
 
-/* Restores the rows of lost datasets, if the backup's directory contains them. */
-static int restore_rows(const struct hm_invocation *invocation)
+/* Restores the datasets although a step after the node's start has failed. The script would also
+ * enable the daily backup, which must not yet replace the good backup. */
+static void restore_only_rows(const struct init *init)
 {
-    const char *words[HM_COMMAND_ARGUMENTS_MAX] = {get_backup_path(invocation)};
-    return words[0] ? hm_become_script("backup", "restore", words) : EXIT_OK;
+    HM_LOCAL(hm_buf, path);
+    hm_script_path("backup", &path);
+    const char *const argv[] = {hm_buf_text(&path), "datasets", init->setup.backup_directory, NULL};
+    pid_t pid;
+    fflush(stdout);
+    if (posix_spawn(&pid, argv[0], NULL, NULL, (char *const *)argv, environ) == 0) {
+        (void)waitpid(pid, NULL, 0);
+    }
+}
+
+static int restore_machine(struct hm_invocation *invocation)
+{
+    struct init *init = invocation->own;
+    bool is_node_ready = false;
+    int code = read_backup(invocation);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    hm_setup_lock();
+    adopt_backup(init);
+    init->setup.is_node_ready = &is_node_ready;
+    code = hm_machine_restore_run(&init->machine);
+    init->setup.is_node_ready = NULL;
+    if (code != EXIT_OK && is_node_ready) {
+        restore_only_rows(init);
+    }
+    return code;
 }
 
 static int run_init(struct hm_invocation *invocation)
@@ -292,15 +420,18 @@ static int run_init(struct hm_invocation *invocation)
     init->setup.advertise = hm_invocation_option(invocation, KEY_ADDRESS);
     init->setup.dry_run = hm_invocation_option(invocation, KEY_DRY_RUN) != NULL;
     init->setup.print_more = get_backup_path(invocation) ? report_restore : offer_token;
-    int code = get_backup_path(invocation) ? read_backup(invocation) : EXIT_OK;
-    if (code == EXIT_OK) {
+    if (!get_backup_path(invocation)) {
         hm_setup_lock();
-        code = hm_setup_run(&init->setup);
+        return hm_setup_run(&init->setup);
     }
+    int code = restore_machine(invocation);
+    hm_machine_restore_fini(&init->machine);
     hm_backup_check_fini(&init->backup);
     hm_key_wipe(&init->key);
     hm_root_key_fini(&init->root_key);
-    return code == EXIT_OK && !init->setup.dry_run ? restore_rows(invocation) : code;
+    const char *words[HM_COMMAND_ARGUMENTS_MAX] = {get_backup_path(invocation)};
+    return code == EXIT_OK && !init->setup.dry_run ? hm_become_script("backup", "restore", words)
+                                                   : code;
 }
 
 const struct hm_command hm_command_init = {
@@ -326,9 +457,14 @@ const struct hm_command hm_command_restore = {
     .doc =
         "Restore a cluster that has lost all of its control nodes. BACKUP is a directory written "
         "by the daily backup or by `hivemind backup`, or a file written by `hivemind control "
-        "backup`. The command sets up this machine as `hivemind init` does, with the roles that "
-        "the machine had when the backup was made.\vIf the command is interrupted, run it again "
-        "to finish the restore.",
+        "backup`. On a new machine, the command installs the configuration of the backup, and "
+        "then sets up the machine as `hivemind init` does. It never overwrites a file.\vThe "
+        "backup's "
+        "files are also unpacked into " HM_MACHINE_RESTORED ". With --roles or --zone, the command "
+        "installs none of them. If the backup has only one control node and does not know this "
+        "machine's host name, the machine takes the name of that node. --dry-run verifies the "
+        "cluster key, and lists the files. If the command is interrupted, run it again to finish "
+        "the restore.",
     .is_local = true,
     .example = "/var/backups/hivemind",
     .options = options + 1,

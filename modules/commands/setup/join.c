@@ -5,6 +5,7 @@
 #include "core/plugin_host/command_line/cli.h"
 #include "core/state/authorization/authorization.h"
 #include "modules/commands/authorization/join_token.h"
+#include "modules/commands/setup/backup/machine_restore.h"
 #include "modules/commands/setup/enroll_client.h"
 #include "modules/commands/setup/setup.h"
 #include "modules/lib/installer/nginx_generator.h"
@@ -31,6 +32,7 @@ enum {
     KEY_MOVE,
     KEY_RENAME,
     KEY_FORCE,
+    KEY_RESTORE,
 };
 
 static const struct argp_option options[] = {
@@ -58,6 +60,10 @@ static const struct argp_option options[] = {
      "Leave the cluster and join it again as NEW, keeping the announced services"},
     {"force", KEY_FORCE, NULL, 0,
      "With --move or --rename, do not require that a control node or a store node is running"},
+    {"restore", KEY_RESTORE, "DIR", 0,
+     "Replace the lost machine whose backup is in DIR, with its name, configuration, services and "
+     "secrets"},
+    HM_MACHINE_RESTORE_OPTIONS,
     {0},
 };
 
@@ -66,6 +72,7 @@ struct join {
     struct hm_setup_service services[SERVICES_MAX];
     struct hm_name name;
     struct hm_setup_existing_node present;
+    struct hm_machine_restore machine;
     bool is_unanswered;               /* the setup continues although the enrollment failed */
     char text[TOKEN_TEXT_BYTES];      /* the token with its addresses; wiped after use */
     struct hm_enroll_result enrolled; /* wiped after use */
@@ -122,6 +129,12 @@ static void check_join_options(struct hm_invocation *invocation, struct argp_sta
         argp_error(state, "--rename requires a join token: run `hivemind token create` on "
                           "another member");
     }
+    if (hm_invocation_option(invocation, KEY_RESTORE) &&
+        (own->setup.service_count || hm_invocation_option(invocation, KEY_MOVE) ||
+         hm_invocation_option(invocation, KEY_RENAME))) {
+        argp_error(state, "cannot combine --restore with --service, --move or --rename");
+    }
+    hm_machine_restore_check_options(invocation, KEY_RESTORE, state);
     if (!word) {
         return;
     }
@@ -731,6 +744,8 @@ static int run_join(struct hm_invocation *invocation)
     own->setup.name = own->name.size ? own->name.text : NULL;
     own->setup.advertise = hm_invocation_option(invocation, KEY_ADDRESS);
     own->setup.dry_run = hm_invocation_option(invocation, KEY_DRY_RUN) != NULL;
+    own->setup.backup_directory = hm_invocation_option(invocation, KEY_RESTORE);
+    own->machine = (struct hm_machine_restore){.invocation = invocation, .setup = &own->setup};
     if (geteuid() != 0 && (invocation->words[0] || !own->setup.dry_run)) {
         hm_print_error(
             "cannot join: only root can set up a node. Run this command, which prompts for "
@@ -750,6 +765,9 @@ static int run_join(struct hm_invocation *invocation)
                                       hm_invocation_option(invocation, KEY_RENAME))) {
         hm_print_error("--dry-run cannot be combined with --move or --rename");
         code = EXIT_USAGE;
+    } else if (own->setup.backup_directory &&
+               hm_machine_restore_begin_join(&own->machine, &own->name) != EXIT_OK) {
+        code = EXIT_FAILED;
     } else if (!invocation->words[0]) {
         hm_setup_lock();
         code = resume_without_token();
@@ -760,8 +778,10 @@ static int run_join(struct hm_invocation *invocation)
     }
     hm_wipe(own->text, sizeof own->text);
     if (code == EXIT_OK) {
-        code = hm_setup_run(&own->setup);
+        code = own->setup.backup_directory ? hm_machine_restore_finish_join(&own->machine)
+                                           : hm_setup_run(&own->setup);
     }
+    hm_machine_restore_fini(&own->machine);
     if (code == EXIT_OK && own->is_unanswered && !hm_setup_inspect_node().reaches_control) {
         hm_print_error(
             "cannot join: the node cannot reach a control node, and the token could not be "

@@ -43,8 +43,7 @@ static void warn_unit_enabled(void)
     }
     hm_unit_query(HM_SETUP_TIMER, &unit);
     if (unit.enabled) {
-        printf("  The daily backup fails without a control node on this machine. To disable it, "
-               "run:\n"
+        printf("  The daily backup is still enabled on this machine. To disable it, run:\n"
                "    systemctl disable --now " HM_SETUP_TIMER "\n");
     }
 }

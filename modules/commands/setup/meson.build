@@ -1,6 +1,14 @@
 module = {
   'sources': files(
     'backup.c',
+    'backup/archive_installer.c',
+    'backup/archived_settings.c',
+    'backup/machine_archive.c',
+    'backup/machine_collector.c',
+    'backup/machine_report.c',
+    'backup/machine_restore.c',
+    'backup/node_backup.c',
+    'backup/tar_reader.c',
     'cluster_departure.c',
     'commands.c',
     'config_generator.c',

@@ -163,18 +163,18 @@ static int start_unit(struct hm_setup_steps *steps)
     return EXIT_OK;
 }
 
-/* Enables the daily backup on a control node. After a restore, backups resume once the datasets
- * have their rows (modules/commands/setup/backup.sh). To opt out, mask the timer. */
-static void start_backups(struct hm_setup_steps *steps)
+bool hm_setup_start_backups(void)
 {
     struct hm_unit unit;
     struct hm_buf error = {0};
     hm_unit_query(HM_SETUP_TIMER, &unit);
-    if (steps->plan->roles & HM_SETUP_CONTROL && strcmp(unit.file, "disabled") == 0 &&
-        hm_succeeded_or_report(hm_unit_run_verb("enable", "--now", HM_SETUP_TIMER, &error),
-                               &error)) {
-        hm_setup_print(steps, "enabled " HM_SETUP_TIMER " for daily backups to " HM_SETUP_BACKUPS);
+    if (strcmp(unit.file, "disabled") != 0 ||
+        !hm_succeeded_or_report(hm_unit_run_verb("enable", "--now", HM_SETUP_TIMER, &error),
+                                &error)) {
+        return false;
     }
+    puts("  enabled " HM_SETUP_TIMER " for daily backups to " HM_SETUP_BACKUPS);
+    return true;
 }
 
 void hm_setup_stop_backups(void)
@@ -232,8 +232,11 @@ int hm_setup_step_node(struct hm_setup_steps *steps)
         if (code == EXIT_OK) {
             code = await_node(steps->plan);
         }
-        if (code == EXIT_OK && !steps->plan->request->backup) {
-            start_backups(steps);
+        /* A backup of a half-restored machine must not replace the good backup, so a restore
+         * enables the timer itself, at its end. */
+        if (code == EXIT_OK && steps->plan->roles & HM_SETUP_CONTROL &&
+            !steps->plan->request->backup_directory && hm_setup_start_backups()) {
+            steps->changes++;
         }
         return code;
     }

@@ -1,6 +1,11 @@
-/* Step that restores the control plane from a backup, before the node starts. */
+/* Steps that restore the control plane and the node's files from a backup, before the node starts.
+ */
 #include "core/io/disk/disk.h"
+#include "core/node/control/restore.h"
 #include "modules/commands/setup/steps.h"
+#include "modules/lib/installer/data_files.h"
+#include "modules/lib/installer/role_secrets.h"
+#include "modules/lib/installer/service_readiness.h"
 #include "modules/roles/control/backup_restore/control_restore.h"
 
 #include <stdio.h>
@@ -16,6 +21,7 @@ static struct hm_restore_target describe_target(const struct hm_setup_plan *plan
                                        .roles = names,
                                        .role_count = hm_setup_list_roles(plan, names),
                                        .key = plan->request->key,
+                                       .has_rotated_keys = plan->request->has_rotated_keys,
                                        .replaces = plan->request->replaces,
                                        .root_key = plan->request->root_key};
     if (!target.addr.port) {
@@ -81,4 +87,70 @@ int hm_setup_step_restore(struct hm_setup_steps *steps)
         code = EXIT_FAILED;
     }
     return code;
+}
+
+/* The node reads its secrets only when it starts, and overwrites the file with those in memory. */
+static enum hm_status stop_node(const struct hm_setup_plan *plan, struct hm_buf *error)
+{
+    if (plan->systemd && plan->configured && hm_setup_stop_unit(HM_SETUP_UNIT) != EXIT_OK) {
+        hm_buf_append_text(error, "the node cannot be stopped. Stop the node");
+        return HM_BUSY;
+    }
+    if (!plan->systemd && hm_setup_node_runs(plan)) {
+        hm_buf_append_text(error, "the node is running. Stop the node");
+        return HM_BUSY;
+    }
+    return HM_OK;
+}
+
+/* A failure is only a warning, because unsigned zones work without the secrets. */
+static void restore_dns_secrets(struct hm_setup_steps *steps, const char *directory)
+{
+    const struct hm_setup *request = steps->plan->request;
+    HM_LOCAL(hm_buf, error);
+    HM_AUTO(hm_role_secrets_wipe) struct hm_buf secrets = {};
+    enum hm_status status =
+        hm_role_secrets_merge(HM_DNS_SECRETS_FILE, directory, request->backup_directory,
+                              request->backup_key, &secrets, &error);
+    if (status == HM_OK) {
+        status = stop_node(steps->plan, &error);
+    }
+    if (status == HM_OK) {
+        status = hm_setup_replace_data_file(directory, HM_DNS_SECRETS_FILE, hm_buf_view(&secrets),
+                                            &error);
+    }
+    if (status == HM_OK) {
+        hm_setup_print(steps, "restored the secrets that decrypt the DNSSEC and TSIG keys");
+    } else if (status != HM_NOT_FOUND) {
+        hm_print_error("warning: the secrets that decrypt the DNSSEC and TSIG keys were not "
+                       "restored: %s. Then repeat this command",
+                       hm_buf_text(&error));
+    }
+}
+
+static bool restore_host_file(const char *directory, const char *file, struct hm_bytes content)
+{
+    HM_LOCAL(hm_buf, present);
+    struct hm_buf error = {0};
+    return content.size == 0 || hm_setup_read_data_file(directory, file, &present) ||
+           hm_succeeded_or_report(hm_setup_replace_data_file(directory, file, content, &error),
+                                  &error);
+}
+
+int hm_setup_step_data_files(struct hm_setup_steps *steps)
+{
+    const struct hm_setup_plan *plan = steps->plan;
+    const struct hm_setup_former_machine *former = &plan->request->former;
+    const char *directory = (const char *)plan->location.data.data;
+    if (plan->request->backup_key && plan->roles & HM_SETUP_DNS) {
+        restore_dns_secrets(steps, directory);
+    }
+    if (plan->cluster != 0 || !(plan->roles & HM_SETUP_HOST)) {
+        return EXIT_OK;
+    }
+    /* The drains come first, so that an interruption cannot publish a drained instance. */
+    return restore_host_file(directory, HM_RESTORE_DRAINS, former->drains) &&
+                   restore_host_file(directory, HM_RESTORE_ANNOUNCEMENTS, former->announcements)
+               ? EXIT_OK
+               : EXIT_FAILED;
 }

@@ -206,19 +206,33 @@ static int run_preflight(struct hm_setup_steps *steps)
     return hm_setup_run_stage(steps, HM_SETUP_STAGE_PREFLIGHT);
 }
 
-static int run_steps(struct hm_setup_plan *plan)
+/* The steps that precede any change of the node's files. */
+static int run_first_steps(struct hm_setup_steps *steps)
 {
     static int (*const first[])(struct hm_setup_steps *steps) = {
-        hm_setup_step_port,        hm_setup_step_prefix,        run_preflight,
-        hm_setup_step_user,        hm_setup_step_restore,       hm_setup_step_node_key,
-        hm_setup_step_key,         hm_setup_step_configuration, hm_setup_step_service,
-        hm_setup_step_permissions, hm_setup_step_node,
+        hm_setup_step_port, hm_setup_step_prefix, run_preflight, hm_setup_step_user};
+    int code = EXIT_OK;
+    for (size_t i = 0; i < HM_COUNT(first) && code == EXIT_OK; i++) {
+        code = first[i](steps);
+    }
+    return code;
+}
+
+static int run_steps(struct hm_setup_plan *plan)
+{
+    static int (*const node_steps[])(struct hm_setup_steps *steps) = {
+        run_first_steps,          hm_setup_step_restore,     hm_setup_step_node_key,
+        hm_setup_step_data_files, hm_setup_step_key,         hm_setup_step_configuration,
+        hm_setup_step_service,    hm_setup_step_permissions, hm_setup_step_node,
     };
     HM_AUTO(hm_admin_modules_fini) struct hm_admin_modules modules = hm_admin_modules_load();
     struct hm_setup_steps steps = {.plan = plan, .modules = &modules};
     int code = EXIT_OK;
-    for (size_t i = 0; i < HM_COUNT(first) && code == EXIT_OK; i++) {
-        code = first[i](&steps);
+    for (size_t i = 0; i < HM_COUNT(node_steps) && code == EXIT_OK; i++) {
+        code = node_steps[i](&steps);
+    }
+    if (plan->request->is_node_ready) {
+        *plan->request->is_node_ready = code == EXIT_OK && !steps.needs_manual_start;
     }
     if (code == EXIT_OK) {         /* neither stage depends on the other */
         fetch_cluster_zones(plan); /* needs the running node */
@@ -254,11 +268,9 @@ void hm_setup_lock(void)
     }
 }
 
-int hm_setup_run(const struct hm_setup *setup)
+static int make_plan(const struct hm_setup *setup, struct hm_setup_plan *plan)
 {
-    HM_LOCAL(hm_setup_plan, plan);
     HM_LOCAL(hm_buf, error);
-    int code = EXIT_OK;
     HM_ASSERT(!setup->token || setup->key);
     if (!setup->dry_run && geteuid() != 0) {
         hm_print_error("setup requires root (any user can preview the files with --dry-run). Run:\n"
@@ -266,21 +278,42 @@ int hm_setup_run(const struct hm_setup *setup)
                        setup->resume_command);
         return EXIT_FAILED;
     }
-    enum hm_status status = hm_setup_plan_make(setup, &plan, &error);
+    enum hm_status status = hm_setup_plan_make(setup, plan, &error);
     if (status != HM_OK) { /* configuration errors end with a newline */
         if (error.size && error.data[error.size - 1] == '\n') {
             error.size--;
         }
         hm_print_error("%s", hm_buf_text(&error));
-        code = hm_status_exit_code(status);
-    } else if (setup->dry_run) {
+    }
+    return hm_status_exit_code(status);
+}
+
+int hm_setup_prepare(const struct hm_setup *setup)
+{
+    HM_LOCAL(hm_setup_plan, plan);
+    int code = make_plan(setup, &plan);
+    if (code == EXIT_OK) {
+        code = hm_setup_check_restore(&plan);
+    }
+    if (code != EXIT_OK || plan.configured) {
+        return code;
+    }
+    HM_AUTO(hm_admin_modules_fini) struct hm_admin_modules modules = hm_admin_modules_load();
+    return run_first_steps(&(struct hm_setup_steps){.plan = &plan, .modules = &modules});
+}
+
+int hm_setup_run(const struct hm_setup *setup)
+{
+    HM_LOCAL(hm_setup_plan, plan);
+    int code = make_plan(setup, &plan);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    if (setup->dry_run) {
         fetch_cluster_zones(&plan);
         print_files(&plan);
-    } else {
-        code = hm_setup_check_restore(&plan);
-        if (code == EXIT_OK) {
-            code = run_steps(&plan);
-        }
+        return EXIT_OK;
     }
-    return code;
+    code = hm_setup_check_restore(&plan);
+    return code == EXIT_OK ? run_steps(&plan) : code;
 }

@@ -45,6 +45,9 @@ int hm_setup_retire_nodes(enum hm_setup_move move, const char *new_name);
 /* Acquires the machine-wide setup lock, which is held until this process exits. Call this before
  * inspecting the machine. Does nothing for users other than root. */
 void hm_setup_lock(void);
+/* Makes the refusals of hm_setup_run, for a caller that is about to install files, and creates the
+ * daemon's user. Returns the exit code, after printing the reason of a failure. */
+int hm_setup_prepare(const struct hm_setup *setup);
 /* Sets up the machine, and prints a line per step. Existing files and settings are preserved, so
  * a second run changes nothing or completes an interrupted run. Returns the exit code, after
  * printing the reason of a failure and how to fix it. */

@@ -14,6 +14,8 @@ int hm_setup_step_user(struct hm_setup_steps *steps);
  * key step: with only the old key, `init` would bootstrap a new cluster that the lost cluster's
  * hosts mistake for their own. */
 int hm_setup_step_restore(struct hm_setup_steps *steps);
+/* Restores the secrets of role dns, and the announcements of a machine that joins again. */
+int hm_setup_step_data_files(struct hm_setup_steps *steps);
 int hm_setup_step_key(struct hm_setup_steps *steps);
 /* Writes the bootstrap marker first, then the configuration. A configuration without data
  * therefore means that the data was lost, and such a machine does not bootstrap another cluster. */
@@ -37,7 +39,10 @@ void hm_setup_print_result(const struct hm_setup_steps *steps);
 
 /* ---- functions for the steps ---- */
 
-/* Disables the daily backup, which fails on a machine that is not a control node. A failure is
+/* Enables the daily backup, unless its timer is masked. A failure is printed and otherwise ignored.
+ * Returns true if the timer was disabled before. */
+bool hm_setup_start_backups(void);
+/* Disables the daily backup. A failure is
  * printed and otherwise ignored. */
 void hm_setup_stop_backups(void);
 

@@ -43,8 +43,8 @@ static void print_ports(const struct hm_setup_plan *plan)
     }
     if (nginx && plan->http_port != HM_SITES_PORT) {
         printf(
-            "  other machines:  also pass --http-port %u to `join` and `restore` if clients should "
-            "use this port.\n"
+            "  other machines:  also pass --http-port %u to `join` if clients should use this "
+            "port.\n"
             "                   If some machines serve port 80, DNS returns only those machines\n",
             plan->http_port);
     }

@@ -1,5 +1,6 @@
 # What the setup steps of all modules share: the plan, generated files, node keys, and the wait for services.
 installer_lib = static_library('hm_installer',
+  'data_files.c',
   'nginx_generator.c',
   'nginx_listeners.c',
   'node_keys.c',

@@ -7,6 +7,7 @@
 #include "core/io/os/process.h"
 #include "core/io/os/text_file.h"
 #include "core/plugin_host/command_line/cli.h"
+#include "modules/lib/installer/data_files.h"
 #include "modules/lib/installer/role_secrets.h"
 #include "modules/lib/installer/service_readiness.h"
 #include "ngx_hivemind/config_reader/node_user.h"
@@ -237,26 +238,19 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
 bool hm_setup_restore_nginx_secrets(const struct hm_setup_plan *plan)
 {
     const struct hm_setup *request = plan->request;
-    HM_LOCAL(data, data);
     HM_LOCAL(hm_buf, error);
-    HM_AUTO(hm_nginx_secrets_wipe) struct hm_buf secrets = {};
-    enum hm_status status = open_data(HM_SETUP_NGINX_DATA "/node", &data, &error);
+    HM_AUTO(hm_role_secrets_wipe) struct hm_buf secrets = {};
+    enum hm_status status =
+        hm_role_secrets_merge(HM_NGINX_SECRETS_FILE, HM_NGINX_NODE_DATA, request->backup_directory,
+                              request->backup_key, &secrets, &error);
     if (status == HM_OK) {
-        status = hm_nginx_secrets_read(data.path, &secrets, &error);
-    }
-    size_t own_size = secrets.size;
-    if (status == HM_OK) {
-        status = hm_nginx_secrets_load(request->backup_directory, request->key, &secrets, &error);
-    }
-    bool has_more = status == HM_OK && secrets.size > own_size;
-    if (has_more) {
-        struct hm_disk_op op = {.file = HM_NGINX_SECRETS_FILE, .bytes = hm_buf_view(&secrets)};
-        status = write_file(&data, op, &error);
+        status = hm_setup_replace_data_file(HM_NGINX_NODE_DATA, HM_NGINX_SECRETS_FILE,
+                                            hm_buf_view(&secrets), &error);
     }
     if (error.size) {
         hm_print_error("warning: the secrets that decrypt the TLS keys were not restored: %s. Then "
                        "repeat this command",
                        hm_buf_text(&error));
     }
-    return has_more && status == HM_OK;
+    return status == HM_OK;
 }

@@ -129,11 +129,10 @@ bool hm_setup_has_nginx_node(void)
     return access(hm_nginx_locate_files().node, F_OK) == 0;
 }
 
-size_t hm_setup_read_nginx_node(const char *directive, char (*out)[HM_SETUP_WORD_BYTES], size_t max)
+static size_t parse_nginx_node(struct hm_bytes rest, const char *directive,
+                               char (*out)[HM_SETUP_WORD_BYTES], size_t max)
 {
-    HM_LOCAL(hm_buf, text);
-    (void)hm_text_read(hm_nginx_locate_files().node, &text);
-    struct hm_bytes rest = hm_buf_view(&text), line, word;
+    struct hm_bytes line, word;
     size_t count = 0;
     while (hm_text_line(&rest, &line)) {
         bool has_more = hm_text_is(hm_text_word(&line), directive);
@@ -144,6 +143,22 @@ size_t hm_setup_read_nginx_node(const char *directive, char (*out)[HM_SETUP_WORD
         }
     }
     return count;
+}
+
+size_t hm_setup_read_nginx_node(const char *directive, char (*out)[HM_SETUP_WORD_BYTES], size_t max)
+{
+    HM_LOCAL(hm_buf, text);
+    (void)hm_text_read(hm_nginx_locate_files().node, &text);
+    return parse_nginx_node(hm_buf_view(&text), directive, out, max);
+}
+
+struct hm_addr hm_setup_parse_public_address(struct hm_bytes nginx_node)
+{
+    char text[HM_SETUP_WORD_BYTES] = "";
+    struct hm_addr addr;
+    (void)parse_nginx_node(nginx_node, "public_address", &text, 1);
+    return hm_nginx_parse_public_address(hm_bytes_of_text(text), &addr) ? addr
+                                                                        : (struct hm_addr){0};
 }
 
 bool hm_setup_read_existing_node(struct hm_setup_plan *plan)
@@ -395,13 +410,14 @@ static enum hm_status decide_plan(struct hm_setup_plan *plan, struct hm_buf *err
 
 /* ---- nginx ---- */
 
-/* Returns the HTTP port from an earlier run. The operator or certbot may have added a TLS port
- * before it. */
-static uint16_t find_http_port(const char *sites)
+/* Returns the HTTP port from an earlier run, or of the former machine. The operator or certbot may
+ * have added a TLS port before it. */
+static uint16_t find_http_port(const struct hm_setup_plan *plan)
 {
     HM_LOCAL(hm_buf, text);
-    (void)hm_text_read(sites, &text);
-    struct hm_bytes rest = hm_buf_view(&text);
+    struct hm_bytes rest = hm_text_read(plan->nginx.files.sites, &text)
+                               ? hm_buf_view(&text)
+                               : plan->request->former.nginx_sites;
     struct hm_bytes line;
     unsigned long port = 0;
     bool is_plain = false;
@@ -473,15 +489,23 @@ static bool is_port_of_node(const struct hm_setup_plan *plan, uint16_t port)
            port == plan->listen.port || port == plan->location.advertise.port;
 }
 
-/* Returns the requested public address, or else the public address from an earlier run. */
-static struct hm_addr choose_public_address(const struct hm_setup *request)
+/* Returns the requested public address, or else the public address from an earlier run. That of
+ * the former machine would send clients elsewhere if this machine has another address. */
+static struct hm_addr choose_public_address(const struct hm_setup_plan *plan)
 {
-    char earlier[HM_SETUP_WORD_BYTES] = "";
+    const struct hm_setup *request = plan->request;
+    HM_LOCAL(hm_buf, earlier);
     struct hm_addr addr;
-    (void)hm_setup_read_nginx_node("public_address", &earlier, 1);
-    const char *text = request->public_address ? request->public_address : earlier;
-    return hm_nginx_parse_public_address(hm_bytes_of_text(text), &addr) ? addr
-                                                                        : (struct hm_addr){0};
+    if (request->public_address) {
+        return hm_nginx_parse_public_address(hm_bytes_of_text(request->public_address), &addr)
+                   ? addr
+                   : (struct hm_addr){0};
+    }
+    if (!hm_text_read(plan->nginx.files.node, &earlier) &&
+        hm_addr_same_ip(&plan->own, &request->former.address)) {
+        return hm_setup_parse_public_address(request->former.nginx_node);
+    }
+    return hm_setup_parse_public_address(hm_buf_view(&earlier));
 }
 
 /* Without --roles, role nginx is added on every machine that has the module, except on a machine
@@ -492,8 +516,7 @@ static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *er
     unsigned chosen = request ? request : plan->request->former_roles;
     bool found = hm_nginx_find(&plan->nginx);
     bool able = found && (plan->nginx.module[0] || plan->nginx.enabled[0]);
-    plan->http_port = plan->request->http_port ? plan->request->http_port
-                                               : find_http_port(plan->nginx.files.sites);
+    plan->http_port = plan->request->http_port ? plan->request->http_port : find_http_port(plan);
     if (plan->request->http_port && is_port_of_node(plan, plan->http_port)) {
         hm_buf_printf(error,
                       "cannot use --http-port %u: Hivemind uses this port for %s. Choose another "
@@ -519,7 +542,7 @@ static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *er
         (plan->request->keeps_roles ? !is_begun
                                     : (~plan->roles & (HM_SETUP_DNS | HM_SETUP_HOST)) != 0);
     plan->roles |= able && (chosen == 0 ? !lacks_it : chosen & HM_SETUP_NGINX) ? HM_SETUP_NGINX : 0;
-    plan->public_address = choose_public_address(plan->request);
+    plan->public_address = choose_public_address(plan);
     if (plan->request->public_address && !(plan->roles & HM_SETUP_NGINX)) {
         hm_buf_append_text(error, "cannot use --public-address: this machine does not have role "
                                   "nginx. Omit the option, or add the role");

@@ -79,6 +79,8 @@ bool hm_setup_has_nginx_node(void);
  * their count. */
 size_t hm_setup_read_nginx_node(const char *directive, char (*out)[HM_SETUP_WORD_BYTES],
                                 size_t max);
+/* Returns the public address in the content of that file, or none. */
+struct hm_addr hm_setup_parse_public_address(struct hm_bytes nginx_node);
 
 /* Returns a free port for the node's DNS server, for use when another server has port 53. */
 uint16_t hm_setup_free_dns_port(void);

@@ -44,6 +44,17 @@ struct hm_setup_service {
     uint16_t port;
 };
 
+/* The lost machine with the same name, from its backup. All zero: unknown. */
+struct hm_setup_former_machine {
+    struct hm_addr address;
+    /* Its generated nginx files, which have the defaults until this machine has such files. */
+    struct hm_bytes nginx_node;
+    struct hm_bytes nginx_sites;
+    /* The files of role host, for a node that joins and so restores no state. */
+    struct hm_bytes announcements;
+    struct hm_bytes drains;
+};
+
 /* What to set up. The pointers must stay valid during the call. */
 struct hm_setup {
     const char *command;  /* such as "hivemind join"; written to the generated files */
@@ -66,8 +77,13 @@ struct hm_setup {
     const struct hm_root_key *root_key; /* the key that was found beside the backup; NULL: none */
     /* The verified backup to restore on this machine; NULL: none. */
     struct hm_backup_check *backup;
-    const char *backup_directory; /* the directory that contains the file of `backup` */
-    bool replaces;                /* the backup replaces the node's existing control data */
+    bool replaces;         /* the backup replaces the node's existing control data */
+    bool has_rotated_keys; /* `key` is of the backup's cluster, but may be newer than `backup` */
+    /* The directory of a backup, and the key of the secrets there. Both NULL: no restore. */
+    const char *backup_directory;
+    const struct hm_key *backup_key;
+    struct hm_setup_former_machine former;
+    bool *is_node_ready; /* set once the daemon responds, even if a later step fails; may be NULL */
     const struct hm_setup_service *services; /* announced from the start */
     size_t service_count;
     const char *advertise; /* IP address for other machines; NULL: chosen automatically */

@@ -3,6 +3,7 @@
 #include "core/io/machine/generated_file.h"
 #include "core/io/os/text_file.h"
 #include "core/wire/shared_secret_file.h"
+#include "modules/lib/installer/data_files.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -15,20 +16,23 @@ constexpr size_t OVERHEAD_BYTES = NONCE_BYTES + crypto_secretbox_MACBYTES;
 
 static_assert(HM_KEY_BYTES == crypto_secretbox_KEYBYTES);
 
-void hm_nginx_secrets_wipe(struct hm_buf *secrets)
+void hm_role_secrets_wipe(struct hm_buf *secrets)
 {
     hm_wipe(secrets->data, secrets->size);
     hm_buf_fini(secrets);
 }
 
-static void format_path(const char *directory, const struct hm_key *key, struct hm_buf *out)
+static void format_path(const char *directory, const char *name, const struct hm_key *key,
+                        struct hm_buf *out)
 {
-    hm_buf_printf(out, "%s/" HM_NGINX_SECRETS_FILE "-%08x", directory, hm_key_id(key));
+    hm_buf_printf(out, "%s/%s-%08x", directory, name, hm_key_id(key));
 }
 
-static void derive_key(const struct hm_key *key, uint8_t out[HM_KEY_BYTES])
+static void derive_key(const struct hm_key *key, const char *name, uint8_t out[HM_KEY_BYTES])
 {
-    hm_key_derive(key, hm_bytes_of_text("backup of nginx-keys"), out);
+    HM_LOCAL(hm_buf, use);
+    hm_buf_printf(&use, "backup of %s", name);
+    hm_key_derive(key, hm_buf_view(&use), out);
 }
 
 static bool is_valid_size(size_t size)
@@ -46,13 +50,13 @@ static void add_missing_secrets(struct hm_bytes more, struct hm_buf *secrets)
     }
 }
 
-/* Like hm_nginx_secrets_load, for only the first line of the key file. */
-static enum hm_status load_file(const char *directory, const struct hm_key *key,
+/* Adds the secrets of the copy for the first line of `key`, or returns HM_NOT_FOUND. */
+static enum hm_status load_file(const char *directory, const char *name, const struct hm_key *key,
                                 struct hm_buf *secrets, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, path);
     HM_LOCAL(hm_buf, file);
-    format_path(directory, key, &path);
+    format_path(directory, name, key, &path);
     if (!hm_text_read(hm_buf_text(&path), &file)) {
         if (errno == ENOENT) {
             return HM_NOT_FOUND;
@@ -62,7 +66,7 @@ static enum hm_status load_file(const char *directory, const struct hm_key *key,
     }
     uint8_t box_key[HM_KEY_BYTES];
     uint8_t plain[SECRETS_BYTES_MAX];
-    derive_key(key, box_key);
+    derive_key(key, name, box_key);
     bool is_intact = file.size > OVERHEAD_BYTES && is_valid_size(file.size - OVERHEAD_BYTES) &&
                      crypto_secretbox_open_easy(plain, file.data + NONCE_BYTES,
                                                 file.size - NONCE_BYTES, file.data, box_key) == 0;
@@ -79,40 +83,44 @@ static enum hm_status load_file(const char *directory, const struct hm_key *key,
     return is_intact ? HM_OK : HM_DAMAGED;
 }
 
-enum hm_status hm_nginx_secrets_load(const char *directory, const struct hm_key *key,
-                                     struct hm_buf *secrets, struct hm_buf *error)
-{
-    HM_AUTO(hm_key_wipe) struct hm_key second = {};
-    enum hm_status status = load_file(directory, key, secrets, error);
-    if (status == HM_NOT_FOUND && hm_key_second(key, &second)) { /* during a key rotation */
-        return load_file(directory, &second, secrets, error);
-    }
-    return status;
-}
-
-enum hm_status hm_nginx_secrets_read(const char *data_directory, struct hm_buf *secrets,
-                                     struct hm_buf *error)
+static enum hm_status read_own_secrets(const char *data_directory, const char *name,
+                                       struct hm_buf *secrets, struct hm_buf *error)
 {
     const char *reason = nullptr;
-    if (!hm_text_read_in(data_directory, HM_NGINX_SECRETS_FILE, secrets) && errno != ENOENT) {
+    if (!hm_setup_read_data_file(data_directory, name, secrets) && errno != ENOENT) {
         reason = strerror(errno);
     } else if (!is_valid_size(secrets->size)) {
-        reason = "the file is damaged. Move it away, and reload nginx";
+        reason = "the file is damaged. Move it away, and restart its node";
     }
     if (reason) {
-        hm_buf_printf(error, "cannot read " HM_NGINX_SECRETS_PATH ": %s", reason);
+        hm_buf_printf(error, "cannot read %s/%s: %s", data_directory, name, reason);
     }
     return reason ? HM_IO : HM_OK;
 }
 
-enum hm_status hm_nginx_secrets_save(const char *data_directory, const char *directory,
-                                     const struct hm_key *key, struct hm_buf *error)
+enum hm_status hm_role_secrets_merge(const char *file, const char *data_directory,
+                                     const char *directory, const struct hm_key *key,
+                                     struct hm_buf *secrets, struct hm_buf *error)
 {
-    HM_AUTO(hm_nginx_secrets_wipe) struct hm_buf secrets = {};
-    enum hm_status status = hm_nginx_secrets_read(data_directory, &secrets, error);
+    HM_AUTO(hm_key_wipe) struct hm_key second = {};
+    enum hm_status status = read_own_secrets(data_directory, file, secrets, error);
+    const size_t own_size = secrets->size;
     if (status == HM_OK) {
-        status = hm_nginx_secrets_load(directory, key, &secrets, error);
+        status = load_file(directory, file, key, secrets, error);
     }
+    if (status == HM_NOT_FOUND && hm_key_second(key, &second)) { /* during a key rotation */
+        status = load_file(directory, file, &second, secrets, error);
+    }
+    return status == HM_OK && secrets->size == own_size ? HM_NOT_FOUND : status;
+}
+
+enum hm_status hm_role_secrets_save(const char *file, const char *data_directory,
+                                    const char *directory, const struct hm_key *key,
+                                    struct hm_buf *error)
+{
+    HM_AUTO(hm_role_secrets_wipe) struct hm_buf secrets = {};
+    enum hm_status status =
+        hm_role_secrets_merge(file, data_directory, directory, key, &secrets, error);
     if (status != HM_OK && status != HM_NOT_FOUND) {
         return status;
     }
@@ -120,14 +128,14 @@ enum hm_status hm_nginx_secrets_save(const char *data_directory, const char *dir
         return HM_NOT_FOUND;
     }
     HM_LOCAL(hm_buf, path);
-    HM_LOCAL(hm_buf, file);
+    HM_LOCAL(hm_buf, sealed);
     uint8_t box_key[HM_KEY_BYTES];
-    uint8_t *nonce = hm_buf_extend(&file, OVERHEAD_BYTES + secrets.size);
+    uint8_t *nonce = hm_buf_extend(&sealed, OVERHEAD_BYTES + secrets.size);
     randombytes_buf(nonce, NONCE_BYTES);
-    derive_key(key, box_key);
+    derive_key(key, file, box_key);
     crypto_secretbox_easy(nonce + NONCE_BYTES, secrets.data, secrets.size, nonce, box_key);
     hm_wipe(box_key, sizeof box_key);
-    format_path(directory, key, &path);
-    return hm_file_write(hm_buf_text(&path), hm_buf_view(&file),
+    format_path(directory, file, key, &path);
+    return hm_file_write(hm_buf_text(&path), hm_buf_view(&sealed),
                          &(struct hm_file_owner){geteuid(), getegid(), 0600}, true, error);
 }

@@ -339,9 +339,9 @@ static void print_result(const struct round *round)
     printf("Round `%s` is complete on this machine%s.\n", round_names[round->stage],
            round->needs_operator ? " after these restarts" : "");
     if (round->stage == HM_STAGE_FINISHED) {
-        printf(
-            "When all machines have completed it, revoke the old join tokens. See `hivemind help "
-            "cluster-key`.\n");
+        printf("When all machines have completed it, revoke the old join tokens, run `hivemind "
+               "backup`, and replace your stored copy of the cluster key. See `hivemind help "
+               "cluster-key`.\n");
     } else if (round->stage == HM_STAGE_OLD) {
         printf("To add other keys, continue with `hivemind rotate-keys add DIR`.\n");
     } else {

@@ -23,9 +23,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* The root keys that rotations have replaced. The daily backup writes this file. */
-#define PREVIOUS_ROOT_KEYS_FILE "previous-root.keys"
-
 enum { KEY_CHECK = 0x500, KEY_OTHER_KEY, KEY_REPLACE };
 
 static const struct argp_option options[] = {
@@ -74,7 +71,7 @@ bool hm_restore_find_backup_root_key(const char *file, const struct hm_key *key,
     hm_buf_printf(&directory, "%.*s.", slash ? (int)(slash + 1 - file) : 0, file);
     return strcmp(file, "-") != 0 &&
            (hm_restore_find_root_key(hm_buf_text(&directory), key, out) ||
-            search_root_keys(hm_buf_text(&directory), PREVIOUS_ROOT_KEYS_FILE, key, out));
+            search_root_keys(hm_buf_text(&directory), HM_RESTORE_PREVIOUS_ROOT_KEYS, key, out));
 }
 
 /* ---- the data directory ---- */
@@ -99,7 +96,7 @@ static void describe_self(struct restore *restore, const struct hm_backup_check 
         restore->roles[i].name = target->roles[i];
     }
     *config = (struct hm_restore_config){.key_id = hm_key_id(target->key),
-                                         .other_key = target->other_key,
+                                         .other_key = target->other_key || target->has_rotated_keys,
                                          .self = {.name = target->name,
                                                   .addr = target->addr,
                                                   .roles = restore->roles,
@@ -200,7 +197,7 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
             error,
             "cannot restore without the root key of cluster key %08x: copy " HM_NODE_ROOT_KEY_FILE
             " from a control node or the daily backup to the directory of the backup "
-            "file. For a backup from before a key rotation, copy " PREVIOUS_ROOT_KEYS_FILE
+            "file. For a backup from before a key rotation, copy " HM_RESTORE_PREVIOUS_ROOT_KEYS
             " from the daily backup. If no copy is left, every machine needs new keys: see "
             "`hivemind help "
             "restore`",
@@ -267,16 +264,18 @@ static enum hm_status write_ops(void *context, const struct hm_disk_op *ops, siz
 }
 
 /* Lists the services that the configuration declares. Only role host has this key. */
-static struct hm_name *declared_services(const struct restore *restore, size_t *count)
+static struct hm_service *declared_services(const struct restore *restore, size_t *count)
 {
     const struct hm_conf_node *root = restore->target->root;
-    struct hm_name *names = NULL;
+    struct hm_service *services = NULL;
     bool is_host = root && hm_member_has_role(&restore->config.self, HM_ROLE_HOST);
     for (const struct hm_conf_node *item = is_host ? hm_conf_first(root, "services") : NULL; item;
          item = item->next) {
-        HM_APPEND(names, *count) = hm_name_of(hm_conf_text(item, "name"));
+        HM_APPEND(services, *count) =
+            (struct hm_service){.name = hm_name_of(hm_conf_text(item, "name")),
+                                .port = (uint16_t)hm_conf_integer(item, "port")};
     }
-    return names;
+    return services;
 }
 
 /* Removes the leftovers of an interrupted restore, or quarantines the existing control data. */
@@ -371,7 +370,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
 {
     const struct hm_restore_target *target = restore->target;
     struct hm_restore_config *config = &restore->config;
-    HM_AUTO_FREE struct hm_name *declared = declared_services(restore, &config->declared_count);
+    HM_AUTO_FREE struct hm_service *declared = declared_services(restore, &config->declared_count);
     HM_LOCAL(hm_node_key, key);
     HM_AUTO(hm_key_wipe) struct hm_key seed = {0};
     char key_text[HM_KEY_TEXT_BYTES];
@@ -604,8 +603,8 @@ const struct hm_command hm_command_control_restore = {
            "directory must not contain control data unless you use --replace. When the node "
            "starts, it is the only voter, in a new epoch. The other nodes reconnect to it or join "
            "as new members. The restore needs the root key: from control.root_key, or from the "
-           "file root.key next to FILE or in the data directory, or from " PREVIOUS_ROOT_KEYS_FILE
-           " next to FILE.\vEverything that was committed "
+           "file root.key next to FILE or in the data directory, or "
+           "from " HM_RESTORE_PREVIOUS_ROOT_KEYS " next to FILE.\vEverything that was committed "
            "after the backup is lost. If a control node still "
            "has its data, start that node instead and use `hivemind control recover`.",
     .is_local = true,

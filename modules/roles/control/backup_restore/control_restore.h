@@ -9,6 +9,9 @@
     "Replace this node's control data, which is moved to a quarantine directory. Stop all " \
     "control nodes first"
 
+/* The root keys that rotations have replaced. The daily backup writes this file. */
+#define HM_RESTORE_PREVIOUS_ROOT_KEYS "previous-root.keys"
+
 struct hm_restore_target {
     const char *directory;
     const struct hm_conf_node *root; /* the node's configuration; NULL: it has none yet */
@@ -18,6 +21,7 @@ struct hm_restore_target {
     size_t role_count;
     const struct hm_key *key; /* the node's cluster key */
     bool other_key;           /* the backup may have a different cluster key */
+    bool has_rotated_keys;    /* likewise, but the node stays in the backup's cluster */
     bool replaces;            /* quarantine existing control data of the same cluster */
     /* The root key of `key`; NULL: the data directory must have it. */
     const struct hm_root_key *root_key;
