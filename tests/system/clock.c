@@ -4,7 +4,8 @@
  *  HIVEMIND_CLOCK  offset of the clock in seconds; read at each call
  *  HIVEMIND_LOAD   CPU load in percent
  *  HIVEMIND_LATE   delay of each event in milliseconds, as if the machine had been paused
- *  HIVEMIND_SYNC   duration of fdatasync in seconds */
+ *  HIVEMIND_SYNC   duration of fdatasync in seconds
+ *  HIVEMIND_CRASH  number of the call of fsync or fdatasync that kills the process */
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -30,8 +31,23 @@ static long number_in(const char *variable)
     return number;
 }
 
+static void count_sync(void)
+{
+    static _Atomic long count;
+    if (++count == number_in("HIVEMIND_CRASH")) {
+        (void)raise(SIGKILL);
+    }
+}
+
+int fsync(int fd)
+{
+    count_sync();
+    return (int)syscall(SYS_fsync, fd);
+}
+
 int fdatasync(int fd)
 {
+    count_sync();
     (void)poll(NULL, 0, 1000 * (int)number_in("HIVEMIND_SYNC"));
     return (int)syscall(SYS_fdatasync, fd);
 }

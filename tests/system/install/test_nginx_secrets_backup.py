@@ -7,46 +7,16 @@ import subprocess
 
 import pytest
 
-from cluster import BUILD, HIVEMIND, corrupt_byte, until
+from cluster import HIVEMIND, corrupt_byte, until
+from private_machine import BACKUPS, erase_node, mount_directories, run
 
 pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net", "mount"), pytest.mark.needs("mounts", "nginx_module")]
 
 SECRETS = pathlib.Path("/var/lib/nginx/hivemind/node/nginx-keys")
-BACKUPS = pathlib.Path("/var/backups/hivemind")
 
 
-def run(*words):
-    environment = {**os.environ, "PATH": f"{pathlib.Path(HIVEMIND).parent}:{os.environ['PATH']}"}
-    return subprocess.run([HIVEMIND, *words], env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-
-
-def erase_node():
-    for directory in "/etc/hivemind", "/var/lib/hivemind", "/var/lib/nginx/hivemind", BACKUPS:
-        shutil.rmtree(directory, ignore_errors=True)
-    for file in "modules-enabled/80-hivemind.conf", "conf.d/hivemind.conf":
-        pathlib.Path("/etc/nginx", file).unlink(missing_ok=True)
-
-
-@pytest.fixture
-def machine(tmp_path):
-    for name in "etc", "var", "usr":
-        upper, work = tmp_path / name, tmp_path / f"{name}.work"
-        upper.mkdir()
-        work.mkdir()
-        subprocess.run(["mount", "-t", "overlay", "-o", f"lowerdir=/{name},upperdir={upper},workdir={work}", "none", f"/{name}"], check=True)
-    for directory in "/run", "/srv":
-        subprocess.run(["mount", "-t", "tmpfs", "none", directory], check=True)
-    erase_node()
-    pathlib.Path("/srv/packages").mkdir()
-    pathlib.Path("/run/hivemind").mkdir()
-    subprocess.run(["sh", "-c", "getent passwd hivemind || useradd --system --user-group hivemind; chown hivemind /run/hivemind"], check=True)
-    shutil.copy(BUILD / "nginx/ngx_hivemind.so", "/usr/lib/nginx/modules/")
-    loader = pathlib.Path("/etc/nginx/modules-enabled/50-mod-http-hivemind.conf")
-    loader.unlink(missing_ok=True)
-    loader.write_text("load_module modules/ngx_hivemind.so;\n")
-
-
-def test_an_emptied_nginx_does_not_overwrite_the_only_copy(machine, tmp_path):
+def test_an_emptied_nginx_does_not_overwrite_the_only_copy(tmp_path):
+    mount_directories(tmp_path)
     options = "--name", "c1", "--no-resolver", "--address", "127.0.0.1", "--roles", "control,host,nginx"
     first, second = os.urandom(32), os.urandom(32)
     assert (result := run("init", *options)).returncode == 0, result

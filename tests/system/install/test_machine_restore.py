@@ -1,0 +1,268 @@
+"""The configuration and the secrets of a machine in `hivemind backup`, `restore` and `join --restore`."""
+
+import itertools
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import types
+
+import pytest
+
+from cluster import BUILD, Cluster, corrupt_byte, free_ports, until
+from private_machine import BACKUPS, CONFIGURATION, NGINX, RESTORED, erase_node, mount_directories, run, run_ok, running_node
+
+pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net", "mount"), pytest.mark.needs("mounts", "nginx_module")]
+
+ADDRESS, NEW_ADDRESS, PUBLIC_ADDRESS = "10.9.0.1", "10.9.0.11", "203.0.113.7"
+DATA = pathlib.Path("/var/lib/hivemind/srv-1")
+NGINX_NODE, NGINX_SITES = NGINX / "modules-enabled/80-hivemind.conf", NGINX / "conf.d/hivemind.conf"
+TOKEN = "token-that-must-stay-secret"
+DNS_SECRET = os.urandom(32)
+LONG_NAME = "private/" + "n" * 120
+
+
+def write(path, text, mode=0o644):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+    path.chmod(mode)
+
+
+def change_address(verb, address):
+    subprocess.run(["ip", "address", verb, f"{address}/32", "dev", "lo"], check=True)
+
+
+def save_backup(directory):
+    output = run_ok("backup")
+    shutil.copytree(BACKUPS, directory / "backup")
+    shutil.copy(CONFIGURATION / "cluster.key", directory)
+    return output
+
+
+def describe_files():
+    """Returns the content, the mode and the owners of each configuration file and directory."""
+    paths = *CONFIGURATION.rglob("*"), *NGINX.glob("hivemind.d/*"), *NGINX.glob("*/*hivemind.conf")
+    return {str(path): (path.is_file() and path.read_bytes(), path.stat().st_mode, path.owner(), path.group()) for path in paths}
+
+
+def list_ports(service):
+    return sorted(row["addr"].rpartition(":")[2] for row in json.loads(run("services", service, "--format", "json").stdout or "[]"))
+
+
+@pytest.fixture(scope="module", name="saved")
+def saved_fixture(tmp_path_factory):
+    """The backup of the only machine of a cluster."""
+    directory = tmp_path_factory.mktemp("machine")
+    mount_directories(directory)
+    for address in ADDRESS, NEW_ADDRESS:
+        change_address("add", address)
+    run_ok("init", "--name", "srv-1", "--no-resolver", "--address", ADDRESS, "--roles", "control,dns,host,nginx",
+           "--http-port", "8088", "--public-address", PUBLIC_ADDRESS)
+    write(pathlib.Path("/srv/git/web.yaml"), f"services: [{{name: web, port: 8080, check: {{command: test -e /run/{ADDRESS}}}}}]\n")
+    (CONFIGURATION / "conf.d/web.yaml").symlink_to("/srv/git/web.yaml")
+    write(CONFIGURATION / "tokens", TOKEN, 0o640)
+    shutil.chown(CONFIGURATION / "tokens", "hivemind", "hivemind")
+    write(CONFIGURATION / LONG_NAME, TOKEN)
+    (CONFIGURATION / "private").chmod(0o700)
+    write(NGINX / "hivemind.d/admin.conf", "location /admin { deny all; root /srv/admin; }\n")
+    files = describe_files()
+
+    write(CONFIGURATION / "backup.conf", "COPY_TO=\n")
+    write(CONFIGURATION / "cluster.key.old", "")
+    write(CONFIGURATION / "large", "x" * (16 * 2**20 + 1))
+    os.mkfifo(CONFIGURATION / "pipe")
+    (CONFIGURATION / "loop").symlink_to(".")
+    (CONFIGURATION / "planted").symlink_to("/etc/passwd")
+    os.lchown(CONFIGURATION / "planted", 1, 1)
+    write(NGINX / "conf.d/limits.conf", "limit_req_zone $binary_remote_addr zone=clients:1m rate=9r/s;\n")
+    (DATA / "dns-keys").write_bytes(DNS_SECRET)
+    shutil.chown(DATA / "dns-keys", "hivemind")
+    with running_node():
+        run_ok("announce", "web", "8081")
+        until("both instances are committed", lambda: list_ports("web") == ["8080", "8081"])
+        output = save_backup(directory)
+    return types.SimpleNamespace(directory=directory / "backup", key=directory / "cluster.key", files=files, output=output,
+                                 restore=("restore", directory / "backup", "--key", directory / "cluster.key", "--no-resolver"))
+
+
+@pytest.fixture(autouse=True)
+def new_machine(saved):
+    erase_node()
+
+
+def test_the_backup_is_encrypted_and_warns_of_each_omitted_file(saved):
+    for name in "large", "pipe", "loop", "planted":
+        assert f"Warning: /etc/hivemind/{name} is not in the backup" in saved.output
+    assert saved.output.count("Warning") == 4, saved.output
+    for file in filter(pathlib.Path.is_file, saved.directory.rglob("*")):
+        assert TOKEN.encode() not in file.read_bytes() and DNS_SECRET not in file.read_bytes(), file
+
+
+def test_the_cluster_key_alone_restores_a_machine_with_another_host_name(saved):
+    listing = run_ok(*saved.restore, "--dry-run")
+    assert "/etc/hivemind/tokens\n" in listing and TOKEN not in listing and not CONFIGURATION.exists() and not RESTORED.exists()
+
+    output = run_ok(*saved.restore)
+    assert describe_files() == saved.files
+    assert (DATA / "dns-keys").read_bytes() == DNS_SECRET and (DATA / "dns-keys").owner() == "hivemind"
+    assert RESTORED.stat().st_mode & 0o777 == 0o700 and (RESTORED / "etc/nginx/conf.d/limits.conf").exists()
+    for line in ("takes the name srv-1", "conf.d/web.yaml -> /srv/git/web.yaml", f"command: test -e /run/{ADDRESS}\n",
+                 "admin.conf:1: root /srv/admin\n", "/etc/nginx/conf.d/limits.conf (missing)", "can hold restrictions", "COPY_TO=\n"):
+        assert line in output, output
+    with running_node():
+        until("the announced instance of the declared service is back", lambda: list_ports("web") == ["8080", "8081"])
+
+
+def test_a_restore_can_be_repeated_after_every_write(saved, tmp_path):
+    counter = tmp_path / "counter"
+    for number in itertools.count(1):
+        erase_node()
+        counter.write_text(str(number))
+        if run(*saved.restore, LD_PRELOAD=str(BUILD / "tests/system/clock.so"), HIVEMIND_CRASH=str(counter)).returncode != -signal.SIGKILL:
+            break
+        run_ok(*saved.restore)
+        assert describe_files() == saved.files, number
+        assert (DATA / "dns-keys").read_bytes() == DNS_SECRET and (DATA / "identity").exists() and (DATA / "host-announcements").exists()
+    assert number > 2 * len(saved.files)
+
+
+def test_a_damaged_or_foreign_archive_is_refused_before_any_change(saved, tmp_path):
+    run_ok("init", "--name", "srv-1", "--no-resolver", "--address", ADDRESS, "--roles", "control")
+    with running_node():
+        save_backup(tmp_path)
+    erase_node()
+    foreign, intact = (tmp_path / "backup/machine").read_bytes(), (saved.directory / "machine").read_bytes()
+    copy = shutil.copytree(saved.directory, tmp_path / "copy")
+    restore = "restore", copy, "--key", saved.key, "--no-resolver", "--address", ADDRESS
+    for content, cause in (intact[:-100], "truncated"), (b"", "truncated"), (corrupt_byte(intact, 999), "damaged"), (foreign, "from cluster"):
+        (copy / "machine").write_bytes(content)
+        result = run(*restore)
+        assert result.returncode == 1 and cause in result.stderr and "--no-config" in result.stderr, result
+        assert not CONFIGURATION.exists() and not RESTORED.exists() and not DATA.exists()
+    run_ok(*restore, "--no-config")
+    assert (DATA / "dns-keys").exists() and not (CONFIGURATION / "tokens").exists()
+
+
+@pytest.mark.parametrize("option", ["--no-config", "--roles=control,host", "--zone=other.test", "--name=srv-2"])
+def test_own_settings_prevent_the_installation(saved, option):
+    output = run_ok(*saved.restore, "--address", ADDRESS, option)
+    assert not (CONFIGURATION / "tokens").exists() and not (NGINX / "hivemind.d/admin.conf").exists()
+    assert "/etc/nginx/hivemind.d/admin.conf (missing)" in output and "can hold restrictions" in output, output
+
+
+def test_a_configured_machine_keeps_its_files(saved):
+    run_ok(*saved.restore)
+    (CONFIGURATION / "conf.d/web.yaml").unlink()
+    write(CONFIGURATION / "tokens", "a newer token")
+    run_ok("init", "--no-resolver", "--http-port", "8089", "--public-address", "none")
+    files, newer_secret = describe_files(), os.urandom(32)
+    (DATA / "dns-keys").write_bytes(newer_secret)
+    output = run_ok(*saved.restore, "--replace")
+    assert describe_files() == files and (DATA / "dns-keys").read_bytes() == newer_secret + DNS_SECRET
+    assert "web.yaml (missing)" in output and "tokens (differs)" in output, output
+
+
+def test_a_new_address_must_be_named_and_drops_the_public_address(saved):
+    change_address("delete", ADDRESS)
+    try:
+        result = run(*saved.restore)
+        assert result.returncode == 1 and "--address IP" in result.stderr and not CONFIGURATION.exists(), result
+        output = run_ok(*saved.restore, "--address", NEW_ADDRESS)
+    finally:
+        change_address("add", ADDRESS)
+    assert f"\nadvertise: {NEW_ADDRESS}\n" in (CONFIGURATION / "hivemind.yaml").read_text()
+    assert "public_address" not in NGINX_NODE.read_text() and "listen 8088;" in NGINX_SITES.read_text()
+    old_lines = output.partition("still have the old address")[2]
+    assert "conf.d/web.yaml:1: " in old_lines and "advertise" not in old_lines and f"--public-address {PUBLIC_ADDRESS}" in output, output
+
+
+def test_a_file_that_nginx_rejects_is_kept_and_named(saved, tmp_path):
+    run_ok(*saved.restore)
+    shutil.copy(RESTORED / "etc/nginx/conf.d/limits.conf", NGINX / "conf.d")
+    write(NGINX / "hivemind.d/limit.conf", "limit_req zone=clients;\n")
+    with running_node():
+        save_backup(tmp_path)
+    erase_node()
+    restore = "restore", tmp_path / "backup", "--key", saved.key, "--no-resolver"
+    result = run(*restore)
+    assert result.returncode == 1 and "/etc/nginx/hivemind.d/limit.conf\n" in result.stdout and str(RESTORED) in result.stdout, result
+    shutil.copy(RESTORED / "etc/nginx/conf.d/limits.conf", NGINX / "conf.d")
+    run_ok(*restore)
+    assert (NGINX / "hivemind.d/limit.conf").exists() and NGINX_SITES.exists()
+
+
+def test_an_autoscaler_needs_confirmation_and_a_nameless_node_keeps_its_name(saved, tmp_path):
+    run_ok(*saved.restore)
+    file = CONFIGURATION / "hivemind.yaml"
+    with running_node():
+        write(CONFIGURATION / "conf.d/scale.yaml", "roles: [autoscaler]\nautoscaler: {start: /bin/true, stop: /srv/stop}\n")
+        write(file, file.read_text().replace("name: srv-1\n", ""))
+        subprocess.run(["unshare", "--uts", "sh", "-c", 'hostname srv-1 && PATH=$0:$PATH hivemind backup', BUILD / "bin"], check=True)
+    copy = shutil.copytree(BACKUPS, tmp_path / "backup")
+    erase_node()
+    restore = "restore", copy, "--key", saved.key, "--no-resolver"
+    result = run(*restore)
+    assert result.returncode == 1 and "role autoscaler" in result.stdout and not CONFIGURATION.exists(), result
+    assert "stop: /srv/stop (does not exist)" in run(*restore, "--yes").stdout
+    assert (CONFIGURATION / "conf.d/restored.yaml").read_text() == "name: srv-1\n"
+
+
+def test_the_current_key_restores_a_state_from_before_a_rotation(saved, tmp_path):
+    run_ok(*saved.restore)
+    run_ok("keygen", "--cluster", tmp_path / "keys")
+    for name, directory in ("cluster.key", CONFIGURATION), ("root.key", DATA):
+        (directory / name).write_text((tmp_path / "keys" / name).read_text())
+    shutil.copytree(saved.directory, BACKUPS)
+    run_ok("control", "restore", BACKUPS / "control.backup", "--other-key", "--replace", "--yes")
+    with running_node():
+        save_backup(tmp_path)
+    earlier = shutil.copy(saved.directory / "control.backup", tmp_path / "backup/control-3.backup")
+    erase_node()
+    run_ok("restore", earlier, "--key", tmp_path / "cluster.key", "--no-resolver")
+    assert (CONFIGURATION / "tokens").exists() and (DATA / "dns-keys").read_bytes() == DNS_SECRET
+    assert (DATA / "root.key").read_text() == (tmp_path / "keys/root.key").read_text()
+
+    erase_node()
+    assert "cannot open" in run_ok("restore", earlier, "--key", saved.key, "--no-resolver", "--address", ADDRESS)
+    assert (DATA / "root.key").read_text() == (saved.directory / "root.key").read_text() and not (CONFIGURATION / "tokens").exists()
+
+
+def test_the_backup_takes_the_configured_root_key_and_follows_no_link_to_secrets(saved):
+    run_ok(*saved.restore)
+    (DATA / "root.key").rename("/srv/root.key")
+    write(CONFIGURATION / "conf.d/root.yaml", "control: {root_key: /srv/root.key}\n")
+    write(pathlib.Path("/srv/private"), "x" * 32, 0o600)
+    with running_node():
+        (DATA / "dns-keys").unlink()
+        (DATA / "dns-keys").symlink_to("/srv/private")
+        result = run("backup")
+    assert result.returncode == 1 and "cannot back up dns-keys" in result.stderr and not list(BACKUPS.glob("dns-keys*")), result
+    assert (BACKUPS / "root.key").read_text() == (saved.directory / "root.key").read_text() and (BACKUPS / "machine").exists()
+
+
+def test_a_machine_without_role_control_is_replaced_from_its_backup(tmp_path):
+    with Cluster() as cluster:
+        control = cluster.add("c1", free_ports(1)[0], "control", "control: {bootstrap: true}\n").start()
+        until("the cluster has begun", control.is_healthy)
+
+        def join(*options, token):
+            return run_ok("join", control.cli("token create", *token).stdout.strip(), "--no-resolver", *options)
+
+        join("--name", "web-1", "--roles", "dns,host", token=[])
+        write(CONFIGURATION / "conf.d/web.yaml", "restart_grace: 1s\nservices: [{name: web, port: 8080}]\n")
+        pathlib.Path("/var/lib/hivemind/web-1/dns-keys").write_bytes(DNS_SECRET)
+        with running_node():
+            run_ok("announce", "web", "8081")
+            until("the announcement is stored", pathlib.Path("/var/lib/hivemind/web-1/host-announcements").exists)
+            save_backup(tmp_path)
+        assert sorted(file.name.partition("-")[0] for file in BACKUPS.iterdir()) == ["dns", "machine", "origin"]
+        files = describe_files()
+        erase_node()
+        assert "join TOKEN --restore" in run("restore", tmp_path / "backup").stderr
+
+        join("--restore", tmp_path / "backup", token=["--like", "web-1"])
+        assert describe_files() == files and pathlib.Path("/var/lib/hivemind/web-1/dns-keys").read_bytes() == DNS_SECRET
+        with running_node():
+            until("both instances are back", lambda: list_ports("web") == ["8080", "8081"])
