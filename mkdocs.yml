@@ -109,6 +109,7 @@ nav:
       - Metrics: reference/metrics.md
       - Doctor checks: reference/doctor.md
       - Notices: reference/notices.md
+      - Backups: reference/backups.md
       - Limits: reference/limits.md
       - Compatibility promise: reference/compatibility.md
       - Changelog: changelog.md

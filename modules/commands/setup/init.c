@@ -140,7 +140,7 @@ static int read_key(struct init *init, const char *file, const char *backup)
             "cannot restore: " HM_SETUP_KEY
             " does not exist, and backups do not contain the cluster key. Copy that file "
             "from any machine of the cluster and specify it with `--key KEYFILE`. If no "
-            "copy is left, see `hivemind help restore`");
+            "copy is left, see `hivemind help backup-files`");
     } else if (status != HM_OK && error.size) {
         hm_print_error("%s", hm_buf_text(&error));
     } else if (status == HM_OK && wanted && hm_key_id(&init->key) != wanted &&
@@ -148,7 +148,7 @@ static int read_key(struct init *init, const char *file, const char *backup)
         hm_print_error(
             "cannot restore: %s contains cluster key %08x, but the backup %s requires key "
             "%08x. Specify the correct key with `--key KEYFILE`. If the keys were rotated "
-            "after the backup, see `hivemind help restore`",
+            "after the backup, see `hivemind help backup-files`",
             prompts ? "your input" : path, hm_key_id(&init->key), backup, wanted);
         status = HM_DENIED;
     }

@@ -231,7 +231,7 @@ def test_init_generates_no_new_key_for_a_member():
 
 @pytest.mark.full
 def test_a_cluster_is_restored_without_its_key():
-    """The steps of docs/how-to/backup-and-restore.md, where nobody has it any more."""
+    """The steps of docs/reference/backups.md, where nobody has it any more."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
         one.run("hivemind init; hivemind role add names store; hivemind announce web 8080 --vhost web.home.arpa; hivemind store create blog; "
@@ -239,14 +239,14 @@ def test_a_cluster_is_restored_without_its_key():
                 "mkdir /mnt/backups; mv /var/backups/hivemind /mnt/backups/hivemind-srv-1-0; systemctl stop hivemind nginx; "
                 "rm -r /etc/hivemind /var/lib/hivemind/* /etc/nginx/*/*hivemind.conf; systemctl disable hivemind-backup.timer")
         output = one.run("hivemind init --restore /mnt/backups/hivemind-srv-1-0", check=False).stderr
-        assert "hivemind help restore" in output, output
+        assert "hivemind help backup-files" in output, output
         steps = re.search(r"\n## Restore without the keys\n.*?\n\n((?:    [^\n]*\n)+)",
-                          (ROOT / "docs/how-to/backup-and-restore.md").read_text(), re.S)[1]
+                          (ROOT / "docs/reference/backups.md").read_text(), re.S)[1]
         one.run("mkdir /var/lib/hivemind/earlier; touch /var/lib/hivemind/earlier/dns-keys")
         one.run("set -e\n" + steps.replace("/usr/lib/", "$(dirname $(readlink -f $(command -v hivemind)))/../lib/"))
         assert one.run("hivemind store get blog a x; hivemind names check printer").stdout == "1\nalice\n"
         assert fetch("web.home.arpa")[0] == 502, "nothing listens there yet"
-        one.run("test -e /var/lib/hivemind.old/earlier/dns-keys")  # no backup has it
+        one.run("test -e /var/lib/hivemind.old/earlier/dns-keys")
 
 
 @pytest.mark.full

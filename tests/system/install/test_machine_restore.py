@@ -1,9 +1,11 @@
 """The configuration and the secrets of a machine in `hivemind backup`, `restore` and `join --restore`."""
 
+import contextlib
 import itertools
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -11,17 +13,43 @@ import types
 
 import pytest
 
-from cluster import BUILD, Cluster, corrupt_byte, free_ports, until
-from private_machine import BACKUPS, CONFIGURATION, NGINX, RESTORED, erase_node, mount_directories, run, run_ok, running_node
+import overlay_machine
+from cluster import BUILD, HIVEMIND, Cluster, corrupt_byte, free_ports, until
+from overlay_machine import BACKUPS, run
 
 pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net", "mount"), pytest.mark.needs("mounts", "nginx_module")]
 
 ADDRESS, NEW_ADDRESS, PUBLIC_ADDRESS = "10.9.0.1", "10.9.0.11", "203.0.113.7"
+CONFIGURATION, RESTORED, NGINX = map(pathlib.Path, ("/etc/hivemind", "/etc/hivemind.restored", "/etc/nginx"))
 DATA = pathlib.Path("/var/lib/hivemind/srv-1")
 NGINX_NODE, NGINX_SITES = NGINX / "modules-enabled/80-hivemind.conf", NGINX / "conf.d/hivemind.conf"
 TOKEN = "token-that-must-stay-secret"
 DNS_SECRET = os.urandom(32)
 LONG_NAME = "private/" + "n" * 120
+
+
+def run_ok(*words):
+    result = run(*words)
+    assert result.returncode == 0, result
+    return result.stdout + result.stderr
+
+
+@contextlib.contextmanager
+def running_node():
+    with subprocess.Popen([HIVEMIND, "run", "-c", CONFIGURATION / "hivemind.yaml"]) as daemon:
+        try:
+            until("the node is healthy", lambda: run("status").returncode == 0, 60)
+            yield
+        finally:
+            daemon.kill()
+
+
+def erase_node():
+    overlay_machine.erase_node()
+    for directory in RESTORED, NGINX / "hivemind.d":
+        shutil.rmtree(directory, ignore_errors=True)
+    for file in *NGINX.glob("conf.d/*"), *NGINX.glob("snippets/hivemind*"), *pathlib.Path("/run/hivemind").iterdir():
+        file.unlink()
 
 
 def write(path, text, mode=0o644):
@@ -55,7 +83,9 @@ def list_ports(service):
 def saved_fixture(tmp_path_factory):
     """The backup of the only machine of a cluster."""
     directory = tmp_path_factory.mktemp("machine")
-    mount_directories(directory)
+    subprocess.run(["mount", "-t", "tmpfs", "none", directory], check=True)  # the tests sync thousands of files
+    overlay_machine.mount_overlays(directory)
+    erase_node()
     for address in ADDRESS, NEW_ADDRESS:
         change_address("add", address)
     run_ok("init", "--name", "srv-1", "--no-resolver", "--address", ADDRESS, "--roles", "control,dns,host,nginx",
@@ -115,12 +145,14 @@ def test_the_cluster_key_alone_restores_a_machine_with_another_host_name(saved):
         until("the announced instance of the declared service is back", lambda: list_ports("web") == ["8080", "8081"])
 
 
-def test_a_restore_can_be_repeated_after_every_write(saved, tmp_path):
+@pytest.mark.parametrize("stride", [7, pytest.param(1, marks=pytest.mark.full)])
+def test_a_restore_can_be_repeated_after_every_write(saved, tmp_path, stride):
     counter = tmp_path / "counter"
-    for number in itertools.count(1):
+    for number in itertools.count(1, stride):
         erase_node()
         counter.write_text(str(number))
-        if run(*saved.restore, LD_PRELOAD=str(BUILD / "tests/system/clock.so"), HIVEMIND_CRASH=str(counter)).returncode != -signal.SIGKILL:
+        environment = {"PATH": f"{BUILD}/bin:{os.environ['PATH']}", "LD_PRELOAD": BUILD / "tests/system/clock.so", "HIVEMIND_CRASH": counter}
+        if subprocess.run([HIVEMIND, *saved.restore], env=environment, capture_output=True, check=False).returncode != -signal.SIGKILL:
             break
         run_ok(*saved.restore)
         assert describe_files() == saved.files, number
@@ -172,7 +204,7 @@ def test_a_new_address_must_be_named_and_drops_the_public_address(saved):
         output = run_ok(*saved.restore, "--address", NEW_ADDRESS)
     finally:
         change_address("add", ADDRESS)
-    assert f"\nadvertise: {NEW_ADDRESS}\n" in (CONFIGURATION / "hivemind.yaml").read_text()
+    assert re.findall(r'^advertise: "?([\d.]+)', (CONFIGURATION / "hivemind.yaml").read_text(), re.M) == [NEW_ADDRESS]
     assert "public_address" not in NGINX_NODE.read_text() and "listen 8088;" in NGINX_SITES.read_text()
     old_lines = output.partition("still have the old address")[2]
     assert "conf.d/web.yaml:1: " in old_lines and "advertise" not in old_lines and f"--public-address {PUBLIC_ADDRESS}" in output, output
@@ -197,7 +229,7 @@ def test_an_autoscaler_needs_confirmation_and_a_nameless_node_keeps_its_name(sav
     run_ok(*saved.restore)
     file = CONFIGURATION / "hivemind.yaml"
     with running_node():
-        write(CONFIGURATION / "conf.d/scale.yaml", "roles: [autoscaler]\nautoscaler: {start: /bin/true, stop: /srv/stop}\n")
+        write(CONFIGURATION / "conf.d/scale.yaml", "roles: [autoscaler]\nautoscaler: {pools: [{service: web, min: 1, start: /bin/true, stop: /srv/stop}]}\n")
         write(file, file.read_text().replace("name: srv-1\n", ""))
         subprocess.run(["unshare", "--uts", "sh", "-c", 'hostname srv-1 && PATH=$0:$PATH hivemind backup', BUILD / "bin"], check=True)
     copy = shutil.copytree(BACKUPS, tmp_path / "backup")
@@ -214,7 +246,7 @@ def test_the_current_key_restores_a_state_from_before_a_rotation(saved, tmp_path
     run_ok("keygen", "--cluster", tmp_path / "keys")
     for name, directory in ("cluster.key", CONFIGURATION), ("root.key", DATA):
         (directory / name).write_text((tmp_path / "keys" / name).read_text())
-    shutil.copytree(saved.directory, BACKUPS)
+    shutil.copytree(saved.directory, BACKUPS, dirs_exist_ok=True)
     run_ok("control", "restore", BACKUPS / "control.backup", "--other-key", "--replace", "--yes")
     with running_node():
         save_backup(tmp_path)
@@ -231,7 +263,8 @@ def test_the_current_key_restores_a_state_from_before_a_rotation(saved, tmp_path
 
 def test_the_backup_takes_the_configured_root_key_and_follows_no_link_to_secrets(saved):
     run_ok(*saved.restore)
-    (DATA / "root.key").rename("/srv/root.key")
+    shutil.move(DATA / "root.key", "/srv/root.key")
+    shutil.chown("/srv/root.key", "hivemind")
     write(CONFIGURATION / "conf.d/root.yaml", "control: {root_key: /srv/root.key}\n")
     write(pathlib.Path("/srv/private"), "x" * 32, 0o600)
     with running_node():

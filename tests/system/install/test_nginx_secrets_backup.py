@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from cluster import HIVEMIND, corrupt_byte, until
-from private_machine import BACKUPS, erase_node, mount_directories, run
+from overlay_machine import BACKUPS, erase_node, mount_overlays, run
 
 pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net", "mount"), pytest.mark.needs("mounts", "nginx_module")]
 
@@ -16,7 +16,7 @@ SECRETS = pathlib.Path("/var/lib/nginx/hivemind/node/nginx-keys")
 
 
 def test_an_emptied_nginx_does_not_overwrite_the_only_copy(tmp_path):
-    mount_directories(tmp_path)
+    mount_overlays(tmp_path)
     options = "--name", "c1", "--no-resolver", "--address", "127.0.0.1", "--roles", "control,host,nginx"
     first, second = os.urandom(32), os.urandom(32)
     assert (result := run("init", *options)).returncode == 0, result

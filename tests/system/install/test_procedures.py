@@ -3,6 +3,7 @@ placeholders are replaced. The packages are those of `./build.sh deb`."""
 
 import contextlib
 import http.client
+import subprocess
 
 import pytest
 
@@ -14,18 +15,17 @@ from packaged_machines import COMMAND_S, PACKAGES, SETTLE_S, collect_status, ins
 
 pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
-RESTORE, ROTATION = "how-to/backup-and-restore.md", "security/rotate-cluster-key.md"
+RESTORE, REFERENCE, ROTATION = "how-to/backup-and-restore.md", "reference/backups.md", "security/rotate-cluster-key.md"
 ZONE = "home.arpa"
-NGINX_SITES = "/etc/nginx/conf.d/hivemind.conf"
 
 
 @pytest.fixture(name="boot")
 def boot_fixture():
-    """Provides a function that boots the machine srv-NUMBER."""
+    """Provides a function that boots the machine srv-NUMBER, or a machine with another host name."""
     if not PACKAGES.is_dir():
         pytest.skip("no packages; `./build.sh deb` makes them")
     with contextlib.ExitStack() as stack:
-        yield lambda number: stack.enter_context(machine.Machine(f"srv-{number}", f"10.9.0.{number}"))
+        yield lambda number, name=None: stack.enter_context(machine.Machine(name or f"srv-{number}", f"10.9.0.{number}"))
 
 
 # ---- the cluster ----
@@ -116,45 +116,115 @@ def set_up_backups(host):
     run_block(back_up, host)
 
 
-def replace_first_machine(boot, lost):
-    """Returns a new machine with the name, the address and the backups of `lost`."""
+def replace_machine(boot, lost, *identity, packages_from=None):
+    """Returns a new machine with the backups of `lost`, and with the packages of a control node's backup."""
     lost.cut_power()
-    host = boot(1)
+    host = boot(*identity)
     host.put(lost.root / "mnt/backups", "/mnt/backups")
-    run_block(read_blocks(RESTORE, "Restore a cluster")[0], host)
+    if packages_from:
+        install(host, next((packages_from.root / "mnt/backups").glob("*/packages")), "/srv/packages")
+    else:
+        run_block(read_blocks(RESTORE, "Restore a cluster")[0], host)
     start_application(host)
     return host
 
 
-def test_restore_procedure_works_as_written(boot):
-    _, restore, restore_dns_keys, announce = read_blocks(RESTORE, "Restore a cluster")
-    save_state, = read_blocks(RESTORE, "What a backup contains")
-    lost, worker = boot(1), boot(2)
-    for host in lost, worker:
-        install(host, PACKAGES, "/srv/packages")
-    create_cluster([lost], [worker])
-    lost.run("hivemind dns key add transfer")
-    run_block(announce, lost)
-    run_block(save_state, lost)
-    set_up_backups(lost)
+def request(host, site, path="/"):
+    with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPConnection(host.address, timeout=5)) as connection:
+        connection.request("GET", path, headers={"Host": f"{site}.{ZONE}"})
+        response = connection.getresponse()
+        return response.read() if response.status == 200 else response.status
+    return None
 
-    restored = replace_first_machine(boot, lost)
-    output = run_block(restore, restored, text=lost.read("/etc/hivemind/cluster.key"))
-    assert "hivemind announce db 5432 --check CHECK" in output and "check of nginx-sites" not in output, output
-    await_cluster([restored], [worker])
-    restored.put(lost.root / "var/lib/hivemind/srv-1/dns-keys", "/root/dns-keys")
-    run_block(restore_dns_keys, restored)
-    await_cluster([restored], [worker])
-    assert not resolves(worker, "db")
-    run_block(announce, restored)
-    assert not resolves(worker, "db")
-    restored.run("touch /run/is-primary")
-    until("the check passes", lambda: resolves(worker, "db"), SETTLE_S)
+
+def observe(*hosts):
+    """Returns what the clients of each machine get."""
+    def query(host, *words):
+        return subprocess.run(["dig", "+short", "+tries=1", "+time=2", f"@{host.address}", *words], capture_output=True, text=True, check=False).stdout
+
+    return [{"pages": [request(host, site) for site in ("www-srv-1", "www-srv-2", "files", "tool", "internal")],
+             "admin": request(host, "www-srv-1", "/admin"),
+             "names": [resolves(host, name) for name in ("mail", "primary", "standby", "queue")],
+             "keys": sorted(query(host, ZONE, "DNSKEY").splitlines()),
+             "signatures": query(host, "+dnssec", ZONE, "SOA").count("\nSOA ")} for host in hosts]
+
+
+def deploy_content(host):
+    """The files of the applications, which no backup of Hivemind contains."""
+    host.write("/srv/files/index.html", "files")
+    host.run("touch /srv/is-primary")
+
+
+def configure_machines(control, worker):
+    """Adds what only the files of a machine can restore."""
+    for host in control, worker:
+        deploy_content(host)
+        host.write("/etc/nginx/hivemind.d/admin.conf", "location /admin { return 403; }\n")
+        host.run(f"sed -i '/^    - name: {ZONE}/a\\      dnssec: {{}}' /etc/hivemind/hivemind.yaml && systemctl reload hivemind nginx")
+    control.run("hivemind announce primary 8080 --check 'test -e /srv/is-primary'")
+    control.run("hivemind announce standby 8080 --check 'test -e /srv/is-standby'")
+    control.run("hivemind announce files 8081 --files /srv/files")
+    worker.run("hivemind announce tool 8082 --to 127.0.0.1:8080 && hivemind announce queue 8080 --check 'test -e /srv/is-primary'")
+    control.run("hivemind site apply -", text=f"""sites:
+      - {{name: files.{ZONE}, service: files, allow: any}}
+      - {{name: tool.{ZONE}, service: tool, allow: any}}
+      - {{name: internal.{ZONE}, service: files, allow: [192.0.2.0/24]}}""")
+
+
+def await_clients(expected, *hosts):
+    try:
+        until("the clients get what they got before", lambda: observe(*hosts) == expected, SETTLE_S)
+    except AssertionError:
+        assert observe(*hosts) == expected
+
+
+def test_both_restore_procedures_return_what_clients_got(boot):
+    _, restore, join = read_blocks(RESTORE, "Restore a cluster")
+    _, _, replace, _ = read_blocks(RESTORE, "Restore a cluster that is still running")
+    save_state, = read_blocks(REFERENCE, "Save only the state")
+    control, worker = boot(1), boot(2)
+    for host in control, worker:
+        install(host, PACKAGES, "/srv/packages")
+    create_cluster([control], [worker])
+    configure_machines(control, worker)
+    until("the zone is signed", lambda: all(seen["signatures"] for seen in observe(control, worker)), SETTLE_S)
+    expected = [{"pages": [b"shop", b"shop", b"files", b"shop", 403], "admin": 403, "names": [True, True, False, True],
+                 "keys": observe(control)[0]["keys"], "signatures": 1}] * 2
+    await_clients(expected, control, worker)
+    run_block(save_state, control)
+    for host in control, worker:
+        set_up_backups(host)
+    worker.run("systemctl enable --now hivemind-backup.timer && systemctl start hivemind-backup")
+    key = control.read("/etc/hivemind/cluster.key")
+
+    # A mistake is undone on the running cluster.
+    control.run(f"hivemind dns remove {ZONE} mail A && hivemind store set orders second item=kettle")
+    until("the record is gone", lambda: not resolves(worker, "mail"), SETTLE_S)
+    run_block(replace, control)
+    await_clients(expected, control, worker)
+    assert "kettle" in control.run("hivemind store list orders").stdout
+
+    # Both machines are lost. Their replacements have other host names and addresses.
+    worker.cut_power()
+    new_control = replace_machine(boot, control, 11, "spare-1")
+    deploy_content(new_control)
+    run_block(restore, new_control, text=key)
+    new_worker = replace_machine(boot, worker, 12, "spare-2", packages_from=control)
+    deploy_content(new_worker)
+    token = new_control.run("hivemind token create --like srv-2").stdout.split()[0]
+    run_block(join.replace("TOKEN", token), new_worker)
+    await_clients(expected, new_control, new_worker)
+    await_dataset(new_control, "orders")
+    for host in new_control, new_worker:
+        assert host.run("systemctl is-enabled hivemind-backup.timer").stdout == "enabled\n"
+    new_control.run("rm /srv/is-primary")
+    until("the restored check fails", lambda: not resolves(new_worker, "primary"), SETTLE_S)
+    new_worker.run("apt-get purge -y hivemind && test ! -e /etc/hivemind.restored", timeout=COMMAND_S)
 
 
 def test_key_rotation_and_restore_of_an_earlier_backup(boot):
     generate, *rounds, revoke_tokens = read_blocks(ROTATION, "Procedure")
-    restore, = read_blocks(RESTORE, "Restore a backup from before a key rotation")
+    restore, = read_blocks(REFERENCE, "Restore an earlier day")
     control, worker = boot(1), boot(2)
     for host in control, worker:
         install(host, PACKAGES, "/srv/packages")
@@ -174,7 +244,6 @@ def test_key_rotation_and_restore_of_an_earlier_backup(boot):
     control.run("hivemind backup && cd /mnt/backups/hivemind-* && cp /root/earlier.backup control-3.backup")
 
     worker.cut_power()
-    restored = replace_first_machine(boot, control)
-    restored.run("umask 077 && cat >/root/old-cluster.key", text=old_key)
-    run_block(restore, restored)
+    restored = replace_machine(boot, control, 1)
+    run_block(restore, restored, text=control.read("/etc/hivemind/cluster.key"))
     await_cluster([restored], [])

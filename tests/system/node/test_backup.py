@@ -2,6 +2,7 @@
 and a host keep running; with real processes."""
 
 import gzip
+import hashlib
 import json
 import os
 import pathlib
@@ -554,19 +555,44 @@ def test_a_host_can_restore_the_cluster():
         assert host.members() == ["w1"] and host.leader() == "w1"
 
 
-# Stands for a node: the file of a backup is the cluster's id.
-NODE = """#!/bin/sh
+# Replaces the requests to a node. The state is the file $STATE.
+NODE = f"""#!/bin/sh
 case "$*" in
-"control backup --check "*json) read -r id log <"$4" && printf '{\n  "cluster": "%s",\n  "node": "n1%s"\n}\n' "$id" "$ODD" ;;
-"control backup --check "*) read -r id log <"$4" && echo "$log" ;;
-"control backup "*) echo $CLUSTER $LOG >"$3" ;;
-"store backup "*) echo "${ROWS-rows}" | gzip >"$3/store/blog.gz"; echo "hivemind: cannot back up these datasets: lost." >&2; exit 1 ;;
+"backup "*) exec {HIVEMIND} "$@" ;;
+"control backup "*) cp "$STATE" "$3" ;;
+"store backup "*) echo "${{ROWS-rows}}" | gzip >"$3/store/blog.gz"; echo "hivemind: cannot back up these datasets: lost." >&2; exit 1 ;;
 esac
 """
 
 TIMEOUT = """#!/bin/sh
 case "$*" in "-k 10 6h ssh"*) shift 3; exec /usr/bin/timeout 3 "$@" ;; *) exec /usr/bin/timeout "$@" ;; esac
 """
+
+
+def rename_source(backup, name):
+    """Returns the content of a backup of node c1 with another name of two bytes, and with valid checksums."""
+    rest, result = backup[16:].replace(b"\x02c1", b"\x02" + name, 1), backup[:16]
+    checksum = hashlib.blake2b(result, digest_size=32).digest()
+    while rest:
+        size = 4 + int.from_bytes(rest[:4], "little")
+        checksum = hashlib.blake2b(checksum + rest[:size], digest_size=32).digest()
+        result, rest = result + rest[:size] + checksum, rest[size + 32:]
+    return result
+
+
+def save_states(cluster):
+    """Returns two backups of one cluster: without and with unique names."""
+    plain, with_names = cluster.dir / "plain.backup", cluster.dir / "names.backup"
+    node = cluster.add("c1", free_ports(1)[0], "control", "control: {bootstrap: true}\n").start()
+    until("the node is ready", node.is_healthy)
+    run_ok(node, "control backup", plain)
+    node.stop()
+    node.file.write_text(node.text.replace("[control]", "[control, names]"))
+    node.start()
+    until("a name is registered", lambda: node.cli("names register", "printer", "--owner", "alice").returncode == 0)
+    run_ok(node, "control backup", with_names)
+    node.kill()
+    return plain, with_names
 
 
 @pytest.mark.needs("mounts")
@@ -582,8 +608,14 @@ def test_the_daily_backup_handles_foreign_clusters_and_disk_faults():
             (here / "bin" / name).write_text(text)
             (here / "bin" / name).chmod(0o755)
 
-        def save(directory, id, **more):
-            env = {"PATH": f"{here}/bin:{os.environ['PATH']}", "COPY_TO": directory, "CLUSTER": id, **more}
+        plain, with_names = save_states(cluster)
+        states = {"first": plain, "names": with_names, "second": pathlib.Path(__file__).with_name("held_at_level_10.backup"), "forged": here / "forged"}
+        first_id, second_id = (json.loads(hivemind("control", "backup", "--check", states[name], "--format", "json").stdout)["cluster"]
+                               for name in ("first", "second"))
+        first, second = f"hivemind-c1-{first_id}", f"hivemind-c1-{second_id}"
+
+        def save(directory, state, **more):
+            env = {"PATH": f"{here}/bin:{os.environ['PATH']}", "COPY_TO": directory, "STATE": states[state], **more}
             script = f"mount --bind {here}/var /var; mount --bind {here}/srv /srv; exec sh {ROOT}/modules/commands/setup/backup.sh save"
             return subprocess.run(["unshare", "--mount", "sh", "-ec", script], env=env, text=True, capture_output=True, check=False).stderr
 
@@ -591,61 +623,58 @@ def test_the_daily_backup_handles_foreign_clusters_and_disk_faults():
             return sorted(one.name for one in (here / path).iterdir())
 
         far = f"nas:{here}/nas"
-        assert "cannot back up these datasets: lost." in save(far, "a1")
-        assert files("nas/hivemind-n1-a1/store") == ["blog.gz"]
+        assert "cannot back up these datasets: lost." in save(far, "first")
+        assert files(f"nas/{first}/store") == ["blog.gz"]
         os.chown(here / "var/backups/hivemind/id", 1, 1)
-        save(far, "a1")
-        assert (here / "nas/hivemind-n1-a1/id").stat().st_uid == 0, "NFS does not let root give files an owner"
-        assert (here / "nas/hivemind-n1-a1/control.backup").stat().st_nlink == 1, "exFAT and many shares have no hard links"
-        save(far, "a1", LOG="role.names 9 1")
-        save(far, "a1", LOG="role.names 1 0")
-        save(far, "a1")
-        saved = (here / "nas/hivemind-n1-a1/control-names.backup").read_text()
-        assert saved == "a1 role.names 9 1\n", "when the machines with role names are gone, the last backup with the names goes, too"
-        victim = here / "victim"
-        victim.touch()
-        save(far, "a1", ODD=f"$(rm${{IFS}}{victim})")
-        assert victim.exists(), "who takes over the node is root by the name that it gives itself"
-        save(far, "b2")
-        assert files("nas") == ["hivemind-n1-a1", "hivemind-n1-b2"], "the backup of the cluster before is still there"
-        assert files("var/backups") == ["hivemind", "hivemind-a1", "hivemind.lock"]
-        assert f"cannot copy the backup to {far}: " in save(far, "b2", ROOM="0")
-        assert (here / "nas/hivemind-n1-b2/control.backup").read_text() == "b2\n" and len(files("nas")) == 2
+        save(far, "first")
+        assert (here / f"nas/{first}/id").stat().st_uid == 0, "NFS does not let root give files an owner"
+        assert (here / f"nas/{first}/control.backup").stat().st_nlink == 1, "exFAT and many shares have no hard links"
+        for state in "names", "first", "first":
+            save(far, state)
+        saved = (here / "nas" / first / "control-names.backup").read_bytes()
+        assert saved == with_names.read_bytes(), "when the machines with role names are gone, the last backup with the names goes, too"
+        states["forged"].write_bytes(rename_source(plain.read_bytes(), b";:"))
+        assert "invalid name" in save(far, "forged"), "an attacker who controls the node would become root through its name"
+        save(far, "second")
+        assert files("nas") == sorted([first, second]), "the backup of the cluster before is still there"
+        assert files("var/backups") == ["hivemind", f"hivemind-{first_id}", "hivemind.lock"]
+        assert f"cannot copy the backup to {far}: " in save(far, "second", ROOM="0")
+        assert (here / "nas" / second / "control.backup").read_bytes() == states["second"].read_bytes() and len(files("nas")) == 2
         for missing in f"{far}/missing", f"{here}/missing":
-            assert "Create or mount the directory" in save(missing, "b2")
-        assert "`ssh nas` must work as root" in save(far, "b2", WHY="Host key verification failed."), "as with each new place"
-        assert f"cannot copy the backup to {far}: timed out" in save(far, "b2", SILENT="yes")
+            assert "Create or mount the directory" in save(missing, "second")
+        assert "`ssh nas` must work as root" in save(far, "second", WHY="Host key verification failed."), "as with each new place"
+        assert f"cannot copy the backup to {far}: timed out" in save(far, "second", SILENT="yes")
         for lock, is_own in ("var/backups", False), ("var/backups/hivemind.lock", True):
             with subprocess.Popen(["flock", here / lock, "sh", "-c", "echo; read end"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
                 other.stdout.readline()
-                assert ("another backup or restore" in save(far, "b2")) == is_own, "any user may lock the directory"
+                assert ("another backup or restore" in save(far, "second")) == is_own, "any user may lock the directory"
                 other.communicate()
         assert (here / "var/backups/hivemind.lock").stat().st_mode & 0o777 == 0o600
         shutil.rmtree(here / "var/backups/hivemind")
         for _ in range(2):
-            save(far, "b2", ROWS="of a new machine")
+            save(far, "second", ROWS="of a new machine")
         saved, *others = files("nas")
-        assert others == ["hivemind-n1-a1", "hivemind-n1-b2"] and gzip.open(here / "nas" / saved / "store/blog.gz").read() == b"rows\n", \
+        assert others == sorted([first, second]) and gzip.open(here / "nas" / saved / "store/blog.gz").read() == b"rows\n", \
             "the new machine may have been restored from the copy of the one before"
         shutil.rmtree(here / "nas" / saved)
         shutil.copytree(here / "var", here / "image")
-        save(far, "b2", ROWS="of yesterday")
+        save(far, "second", ROWS="of yesterday")
         shutil.rmtree(here / "var")
         (here / "image").rename(here / "var")
         for _ in range(2):
-            save(far, "b2", ROWS="of months ago")
+            save(far, "second", ROWS="of months ago")
         saved, *others = files("nas")
         assert len(others) == 2 and gzip.open(here / "nas" / saved / "store/blog.gz").read() == b"of yesterday\n", \
             "a machine that was set back to an image replaces the newer copy"
         (here / "shared/elsewhere").mkdir(parents=True)
-        (here / "shared/hivemind-n1-b2").mkdir()
-        for second in range(int(time.time()), int(time.time()) + 60):
-            (here / f"shared/before-{second}-hivemind-n1-b2").symlink_to("elsewhere")
-        assert "cannot copy" in save(f"{here}/shared", "b2") and not files("shared/elsewhere"), "root has followed a link"
+        (here / "shared" / second).mkdir()
+        for now in range(int(time.time()), int(time.time()) + 60):
+            (here / f"shared/before-{now}-{second}").symlink_to("elsewhere")
+        assert "cannot copy" in save(f"{here}/shared", "second") and not files("shared/elsewhere"), "root has followed a link"
         (here / "nas").rename(here / "disk")
-        assert "cannot copy" in save(far, "b2") and not (here / "nas").exists()
+        assert "cannot copy" in save(far, "second") and not (here / "nas").exists()
         (here / "nas").mkdir()
-        assert "previous copy is missing" in save(far, "b2") and not files("nas")
+        assert "previous copy is missing" in save(far, "second") and not files("nas")
 
 
 def set_key(api, key, value=b""):

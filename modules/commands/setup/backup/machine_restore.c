@@ -321,13 +321,16 @@ static bool has_configuration(const struct hm_machine_restore *restore)
     return restore->is_adopted && (restore->installs || access(HM_SETUP_FILE, F_OK) == 0);
 }
 
-/* The state lacks a node that was stopped at the time of the backup. */
+/* The state lacks a node that was stopped at the time of the backup. An existing configuration
+ * has the daemon's roles, but does not tell whether the machine needs nginx. */
 static void adopt_roles(struct hm_machine_restore *restore)
 {
-    if (restore->is_adopted && restore->settings.root && !restore->keeps_own_settings &&
-        (restore->installs || restore->setup->former_roles == 0)) {
-        restore->setup->former_roles |= list_archived_roles(restore);
+    if (!has_configuration(restore) || !restore->settings.root || restore->keeps_own_settings) {
+        return;
     }
+    const unsigned roles = list_archived_roles(restore);
+    const bool takes_all = restore->installs || restore->setup->former_roles == 0;
+    restore->setup->former_roles |= takes_all ? roles : roles & HM_SETUP_NGINX;
 }
 
 /* Every refusal precedes the first change. */

@@ -223,10 +223,14 @@ static bool identify_origin(struct backup *backup, struct hm_backup_check *state
         backup->name = node->name;
         backup->cluster = node->cluster;
     }
-    /* The name comes from a process that is not root, and becomes part of a shell command. */
-    if (backup->cluster == 0 || !hm_name_is_label(&backup->name)) {
+    if (backup->cluster == 0) {
         hm_print_error(
             "backup failed: this machine has not joined a cluster. Run `hivemind doctor`");
+        return false;
+    }
+    /* The name comes from a process that is not root, and becomes part of a shell command. */
+    if (!hm_name_is_label(&backup->name)) {
+        hm_print_error("backup failed: the node has sent an invalid name, and may be compromised");
         return false;
     }
     return true;

@@ -199,8 +199,7 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
             " from a control node or the daily backup to the directory of the backup "
             "file. For a backup from before a key rotation, copy " HM_RESTORE_PREVIOUS_ROOT_KEYS
             " from the daily backup. If no copy is left, every machine needs new keys: see "
-            "`hivemind help "
-            "restore`",
+            "`hivemind help backup-files`",
             restore->config.key_id);
         status = HM_NOT_FOUND;
     }
