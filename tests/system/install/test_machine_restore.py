@@ -14,6 +14,7 @@ import types
 import pytest
 
 import overlay_machine
+import previous_release
 from cluster import BUILD, HIVEMIND, Cluster, corrupt_byte, free_ports, until
 from overlay_machine import BACKUPS, run
 
@@ -35,8 +36,8 @@ def run_ok(*words):
 
 
 @contextlib.contextmanager
-def running_node():
-    with subprocess.Popen([HIVEMIND, "run", "-c", CONFIGURATION / "hivemind.yaml"]) as daemon:
+def running_node(program=HIVEMIND):
+    with subprocess.Popen([program, "run", "-c", CONFIGURATION / "hivemind.yaml"]) as daemon:
         try:
             until("the node is healthy", lambda: run("status").returncode == 0, 60)
             yield
@@ -112,6 +113,7 @@ def saved_fixture(tmp_path_factory):
     with running_node():
         run_ok("announce", "web", "8081")
         until("both instances are committed", lambda: list_ports("web") == ["8080", "8081"])
+        write(NGINX / "conf.d/hivemind-files-8081.conf", "# A block of release 3.0.\nserver {\n    root /srv/web;\n}\n")
         output = save_backup(directory)
     return types.SimpleNamespace(directory=directory / "backup", key=directory / "cluster.key", files=files, output=output,
                                  restore=("restore", directory / "backup", "--key", directory / "cluster.key", "--no-resolver"))
@@ -139,7 +141,8 @@ def test_the_cluster_key_alone_restores_a_machine_with_another_host_name(saved):
     assert (DATA / "dns-keys").read_bytes() == DNS_SECRET and (DATA / "dns-keys").owner() == "hivemind"
     assert RESTORED.stat().st_mode & 0o777 == 0o700 and (RESTORED / "etc/nginx/conf.d/limits.conf").exists()
     for line in ("takes the name srv-1", "conf.d/web.yaml -> /srv/git/web.yaml", f"command: test -e /run/{ADDRESS}\n",
-                 "admin.conf:1: root /srv/admin\n", "/etc/nginx/conf.d/limits.conf (missing)", "can hold restrictions", "COPY_TO=\n"):
+                 "admin.conf:1: root /srv/admin\n", "/etc/nginx/conf.d/limits.conf (missing)", "can hold restrictions", "COPY_TO=\n",
+                 "hivemind announce web 8081", "root /srv/web;"):
         assert line in output, output
     with running_node():
         until("the announced instance of the declared service is back", lambda: list_ports("web") == ["8080", "8081"])
@@ -210,18 +213,23 @@ def test_a_new_address_must_be_named_and_drops_the_public_address(saved):
     assert "conf.d/web.yaml:1: " in old_lines and "advertise" not in old_lines and f"--public-address {PUBLIC_ADDRESS}" in output, output
 
 
-def test_a_file_that_nginx_rejects_is_kept_and_named(saved, tmp_path):
+def test_a_file_that_nginx_rejects_is_kept_and_does_not_block_the_datasets(saved, tmp_path):
     run_ok(*saved.restore)
     shutil.copy(RESTORED / "etc/nginx/conf.d/limits.conf", NGINX / "conf.d")
     write(NGINX / "hivemind.d/limit.conf", "limit_req zone=clients;\n")
+    write(CONFIGURATION / "conf.d/store.yaml", "roles: [store]\n")
     with running_node():
+        until("the dataset exists", lambda: run("store", "create", "orders").returncode == 0)
+        run_ok("store", "set", "orders", "first", "item=teapot")
         save_backup(tmp_path)
     erase_node()
     restore = "restore", tmp_path / "backup", "--key", saved.key, "--no-resolver"
     result = run(*restore)
     assert result.returncode == 1 and "/etc/nginx/hivemind.d/limit.conf\n" in result.stdout and str(RESTORED) in result.stdout, result
-    shutil.copy(RESTORED / "etc/nginx/conf.d/limits.conf", NGINX / "conf.d")
-    run_ok(*restore)
+    with running_node():
+        assert run(*restore).returncode == 1 and "teapot" in run_ok("store", "list", "orders")
+        shutil.copy(RESTORED / "etc/nginx/conf.d/limits.conf", NGINX / "conf.d")
+        run_ok(*restore)
     assert (NGINX / "hivemind.d/limit.conf").exists() and NGINX_SITES.exists()
 
 
@@ -273,6 +281,32 @@ def test_the_backup_takes_the_configured_root_key_and_follows_no_link_to_secrets
         result = run("backup")
     assert result.returncode == 1 and "cannot back up dns-keys" in result.stderr and not list(BACKUPS.glob("dns-keys*")), result
     assert (BACKUPS / "root.key").read_text() == (saved.directory / "root.key").read_text() and (BACKUPS / "machine").exists()
+
+
+@pytest.mark.full
+def test_this_and_the_previous_release_restore_each_others_backups(tmp_path):
+    old_program = previous_release.build() / "bin/hivemind"
+
+    def run_old(*words):
+        environment = {"PATH": f"{old_program.parent}:{os.environ['PATH']}"}
+        subprocess.run([old_program, *words], env=environment, stdin=subprocess.DEVNULL, check=True)
+
+    options = "--name", "srv-1", "--no-resolver", "--address", ADDRESS, "--roles", "control,host"
+    run_old("init", *options)
+    with running_node(old_program):
+        run_old("announce", "web", "8081")
+        until("the instance is committed", lambda: list_ports("web") == ["8081"])
+        run_old("backup")
+    old_backup, key = shutil.copytree(BACKUPS, tmp_path / "old"), shutil.copy(CONFIGURATION / "cluster.key", tmp_path)
+    erase_node()
+    assert "upgrade hold" in run_ok("restore", old_backup, "--key", key, *options)
+    with running_node():
+        until("this release has the instance", lambda: list_ports("web") == ["8081"])
+        save_backup(tmp_path)
+    erase_node()
+    run_old("restore", tmp_path / "backup", "--key", key, *options)
+    with running_node(old_program):
+        until("the previous release has the instance", lambda: list_ports("web") == ["8081"])
 
 
 def test_a_machine_without_role_control_is_replaced_from_its_backup(tmp_path):

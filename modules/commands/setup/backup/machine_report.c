@@ -254,6 +254,11 @@ static struct hm_bytes find_line(struct hm_bytes text, const char *word)
     return (struct hm_bytes){};
 }
 
+static bool is_block(const struct hm_machine_member *member)
+{
+    return fnmatch("*" HM_NGINX_BLOCK_PREFIX "*.conf", member->path, 0) == 0;
+}
+
 /* A block of release 3.0 has no definition in a file, and its instance is an announcement. Returns
  * false if the member is not the block of an announcement. */
 static bool describe_block(const struct hm_machine_archive *archive,
@@ -261,7 +266,7 @@ static bool describe_block(const struct hm_machine_archive *archive,
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message saved;
-    if (fnmatch("*" HM_NGINX_BLOCK_PREFIX "*.conf", member->path, 0) != 0 ||
+    if (!is_block(member) ||
         hm_message_decode_only(archive->payload.announcements, HM_MSG_node_announcements, &arena,
                                &saved) != HM_OK) {
         return false;
@@ -326,7 +331,7 @@ void hm_machine_report_differences(const struct hm_machine_archive *archive)
             continue;
         }
         /* The setup generates its own version of an unedited file. */
-        if (is_installable || !is_generated(member)) {
+        if (is_installable || !is_generated(member) || (!exists && is_block(member))) {
             hm_buf_printf(&files, "    %s (%s)\n", member->path, exists ? "differs" : "missing");
             concerns_access |= member->area != HM_MACHINE_CONFIGURATION;
         }
