@@ -392,17 +392,17 @@ static void restore_only_rows(const struct init *init)
 static int restore_machine(struct hm_invocation *invocation)
 {
     struct init *init = invocation->own;
-    bool is_node_ready = false;
+    bool is_node_running = false;
     int code = read_backup(invocation);
     if (code != EXIT_OK) {
         return code;
     }
     hm_setup_lock();
     adopt_backup(init);
-    init->setup.is_node_ready = &is_node_ready;
+    init->setup.is_node_running = &is_node_running;
     code = hm_machine_restore_run(&init->machine);
-    init->setup.is_node_ready = NULL;
-    if (code != EXIT_OK && is_node_ready) {
+    init->setup.is_node_running = NULL;
+    if (code != EXIT_OK && is_node_running) {
         restore_only_rows(init);
     }
     return code;

@@ -223,7 +223,7 @@ static int run_steps(struct hm_setup_plan *plan)
     static int (*const node_steps[])(struct hm_setup_steps *steps) = {
         run_first_steps,          hm_setup_step_restore,     hm_setup_step_node_key,
         hm_setup_step_data_files, hm_setup_step_key,         hm_setup_step_configuration,
-        hm_setup_step_service,    hm_setup_step_permissions, hm_setup_step_node,
+        hm_setup_step_service,    hm_setup_step_permissions,
     };
     HM_AUTO(hm_admin_modules_fini) struct hm_admin_modules modules = hm_admin_modules_load();
     struct hm_setup_steps steps = {.plan = plan, .modules = &modules};
@@ -231,8 +231,11 @@ static int run_steps(struct hm_setup_plan *plan)
     for (size_t i = 0; i < HM_COUNT(node_steps) && code == EXIT_OK; i++) {
         code = node_steps[i](&steps);
     }
-    if (plan->request->is_node_ready) {
-        *plan->request->is_node_ready = code == EXIT_OK && !steps.needs_manual_start;
+    if (code == EXIT_OK) {
+        code = hm_setup_step_node(&steps);
+        if (plan->request->is_node_running) {
+            *plan->request->is_node_running = hm_setup_node_runs(plan);
+        }
     }
     if (code == EXIT_OK) {         /* neither stage depends on the other */
         fetch_cluster_zones(plan); /* needs the running node */

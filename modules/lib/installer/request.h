@@ -83,7 +83,7 @@ struct hm_setup {
     const char *backup_directory;
     const struct hm_key *backup_key;
     struct hm_setup_former_machine former;
-    bool *is_node_ready; /* set once the daemon responds, even if a later step fails; may be NULL */
+    bool *is_node_running; /* set once the daemon runs, even if the setup fails; may be NULL */
     const struct hm_setup_service *services; /* announced from the start */
     size_t service_count;
     const char *advertise; /* IP address for other machines; NULL: chosen automatically */

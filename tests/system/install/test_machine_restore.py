@@ -97,7 +97,7 @@ def saved_fixture(tmp_path_factory):
     shutil.chown(CONFIGURATION / "tokens", "hivemind", "hivemind")
     write(CONFIGURATION / LONG_NAME, TOKEN)
     (CONFIGURATION / "private").chmod(0o700)
-    write(NGINX / "hivemind.d/admin.conf", "location /admin { deny all; root /srv/admin; }\n")
+    write(NGINX / "hivemind.d/admin.conf", 'location /admin { deny all; add_header X "a #b"; root "/srv/admin"; }  # root /srv/old;\n')
     files = describe_files()
 
     write(CONFIGURATION / "backup.conf", "COPY_TO=\n")
@@ -144,6 +144,7 @@ def test_the_cluster_key_alone_restores_a_machine_with_another_host_name(saved):
                  "admin.conf:1: root /srv/admin\n", "/etc/nginx/conf.d/limits.conf (missing)", "can hold restrictions", "COPY_TO=\n",
                  "hivemind announce web 8081", "root /srv/web;"):
         assert line in output, output
+    assert "/srv/old" not in output and "add_header" not in output
     with running_node():
         until("the announced instance of the declared service is back", lambda: list_ports("web") == ["8080", "8081"])
 
@@ -227,7 +228,8 @@ def test_a_file_that_nginx_rejects_is_kept_and_does_not_block_the_datasets(saved
     result = run(*restore)
     assert result.returncode == 1 and "/etc/nginx/hivemind.d/limit.conf\n" in result.stdout and str(RESTORED) in result.stdout, result
     with running_node():
-        assert run(*restore).returncode == 1 and "teapot" in run_ok("store", "list", "orders")
+        result = run(*restore)
+        assert result.returncode == 1 and "teapot" in run("store", "list", "orders").stdout, result.stdout + result.stderr
         shutil.copy(RESTORED / "etc/nginx/conf.d/limits.conf", NGINX / "conf.d")
         run_ok(*restore)
     assert (NGINX / "hivemind.d/limit.conf").exists() and NGINX_SITES.exists()

@@ -118,7 +118,6 @@ def set_up_backups(host):
 
 def replace_machine(boot, lost, *identity, packages_from=None):
     """Returns a new machine with the backups of `lost`, and with the packages of a control node's backup."""
-    lost.cut_power()
     host = boot(*identity)
     host.put(lost.root / "mnt/backups", "/mnt/backups")
     if packages_from:
@@ -150,9 +149,10 @@ def observe(*hosts):
 
 
 def deploy_content(host):
-    """The files of the applications, which no backup of Hivemind contains."""
+    """The applications and their files, which no backup of Hivemind contains."""
     host.write("/srv/files/index.html", "files")
-    host.run("touch /srv/is-primary")
+    host.write("/srv/tool", "sed -n '/^\\r$/q'; printf 'HTTP/1.0 200 OK\\r\\nContent-Length: 4\\r\\n\\r\\ntool'")
+    host.run("touch /srv/is-primary && systemd-run systemd-socket-activate --listen 127.0.0.1:3000 --accept --inetd sh /srv/tool")
 
 
 def configure_machines(control, worker):
@@ -164,7 +164,7 @@ def configure_machines(control, worker):
     control.run("hivemind announce primary 8080 --check 'test -e /srv/is-primary'")
     control.run("hivemind announce standby 8080 --check 'test -e /srv/is-standby'")
     control.run("hivemind announce files 8081 --files /srv/files")
-    worker.run("hivemind announce tool 8082 --to 127.0.0.1:8080 && hivemind announce queue 8080 --check 'test -e /srv/is-primary'")
+    worker.run("hivemind announce tool 8082 --to 127.0.0.1:3000 && hivemind announce queue 8080 --check 'test -e /srv/is-primary'")
     control.run("hivemind site apply -", text=f"""sites:
       - {{name: files.{ZONE}, service: files, allow: any}}
       - {{name: tool.{ZONE}, service: tool, allow: any}}
@@ -188,7 +188,7 @@ def test_both_restore_procedures_return_what_clients_got(boot):
     create_cluster([control], [worker])
     configure_machines(control, worker)
     until("the zone is signed", lambda: all(seen["signatures"] for seen in observe(control, worker)), SETTLE_S)
-    expected = [{"pages": [b"shop", b"shop", b"files", b"shop", 403], "admin": 403, "names": [True, True, False, True],
+    expected = [{"pages": [b"shop", b"shop", b"files", b"tool", 403], "admin": 403, "names": [True, True, False, True],
                  "keys": observe(control)[0]["keys"], "signatures": 1}] * 2
     await_clients(expected, control, worker)
     run_block(save_state, control)
@@ -205,7 +205,8 @@ def test_both_restore_procedures_return_what_clients_got(boot):
     assert "kettle" in control.run("hivemind store list orders").stdout
 
     # Both machines are lost. Their replacements have other host names and addresses.
-    worker.cut_power()
+    for host in control, worker:
+        host.cut_power()
     new_control = replace_machine(boot, control, 11, "spare-1")
     deploy_content(new_control)
     run_block(restore, new_control, text=key)
@@ -243,7 +244,8 @@ def test_key_rotation_and_restore_of_an_earlier_backup(boot):
     # The page restores the backup of Wednesday.
     control.run("hivemind backup && cd /mnt/backups/hivemind-* && cp /root/earlier.backup control-3.backup")
 
-    worker.cut_power()
+    for host in worker, control:
+        host.cut_power()
     restored = replace_machine(boot, control, 1)
     run_block(restore, restored, text=control.read("/etc/hivemind/cluster.key"))
     await_cluster([restored], [])

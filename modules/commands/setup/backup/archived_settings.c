@@ -1,6 +1,7 @@
 #include "modules/commands/setup/backup/archived_settings.h"
 
 #include "core/conf/quoting.h"
+#include "modules/lib/installer/request.h"
 
 #include <fnmatch.h>
 #include <string.h>
@@ -79,7 +80,7 @@ static void list_reference(const struct hm_conf_node *node, struct hm_buf *out)
     static const char *const other_keys[] = {"command", "files", "php", "to"};
     const bool is_path = is_local_path(node->key);
     if ((!is_path && !is_named(node->key, other_keys, HM_COUNT(other_keys))) ||
-        hm_machine_path_is_key(node->text)) {
+        strcmp(node->text, HM_SETUP_KEY) == 0) {
         return;
     }
     hm_buf_printf(out, "    %s:%u: %s: ", node->origin.file, node->origin.line, node->key->name);

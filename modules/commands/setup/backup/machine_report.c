@@ -114,30 +114,57 @@ static bool takes_url_path(struct hm_bytes directive)
     return HM_FIND(names, HM_COUNT(names), name, hm_text_is(directive, *name));
 }
 
-/* Lists each argument that is an absolute path or a Unix socket, with its directive. Other
- * arguments are not printed, because they can be secrets. */
+/* Copies the text without comments and quotes, and with the word ";" for each end of a directive.
+ * The lines keep their numbers. */
+static void simplify_nginx_text(struct hm_bytes text, struct hm_buf *out)
+{
+    uint8_t closing = 0; /* the end of the current comment or quoted string */
+    for (size_t at = 0; at < text.size; at++) {
+        const uint8_t byte = text.data[at];
+        const bool begins_word = out->size == 0 || isspace(out->data[out->size - 1]);
+        const bool is_delimiter = byte == ';' || byte == '{' || byte == '}';
+        if (closing && byte == closing) {
+            hm_put_u8(out, byte == '\n' ? byte : (uint8_t)' ');
+            closing = 0;
+        } else if (closing == '\n') {
+            continue;
+        } else if (byte == '\\' && at + 1 < text.size) {
+            hm_buf_append(out, text.data + at++, 2);
+        } else if (!closing && begins_word && (byte == '#' || byte == '"' || byte == '\'')) {
+            closing = byte == '#' ? (uint8_t)'\n' : byte;
+        } else if (is_delimiter) {
+            hm_buf_append_text(out, closing ? "_" : " ; ");
+        } else {
+            hm_put_u8(out, byte == '\r' ? (uint8_t)' ' : byte);
+        }
+    }
+}
+
+static bool is_nginx_path(struct hm_bytes directive, struct hm_bytes word)
+{
+    static const char *const path_directives[] = {"alias", "include", "root"};
+    return HM_FIND(path_directives, HM_COUNT(path_directives), name,
+                   hm_text_is(directive, *name)) ||
+           memmem(word.data, word.size, "unix:", 5) ||
+           (word.data[0] == '/' && !takes_url_path(directive));
+}
+
+/* Lists each argument that is a path, with its directive. Other arguments are not printed, because
+ * they can be secrets. */
 static void list_nginx_paths(const struct hm_machine_member *member, struct hm_buf *out)
 {
     HM_LOCAL(hm_buf, text);
     struct hm_bytes directive = {};
     struct hm_bytes line;
-    HM_EACH(member->content.data, member->content.size, byte) {
-        if (*byte == ';' || *byte == '{' || *byte == '}') {
-            hm_buf_append_text(&text, " ; ");
-        } else {
-            hm_put_u8(&text, *byte == '"' || *byte == '\'' || *byte == '\r' ? (uint8_t)' ' : *byte);
-        }
-    }
+    simplify_nginx_text(member->content, &text);
     struct hm_bytes rest = hm_buf_view(&text);
     for (unsigned number = 1; hm_text_line(&rest, &line); number++) {
-        for (struct hm_bytes word = hm_text_word(&line); word.size && word.data[0] != '#';
-             word = hm_text_word(&line)) {
-            const bool is_path = word.data[0] == '/' || memmem(word.data, word.size, "unix:", 5);
+        for (struct hm_bytes word = hm_text_word(&line); word.size; word = hm_text_word(&line)) {
             if (hm_text_is(word, ";")) {
                 directive = (struct hm_bytes){};
             } else if (directive.size == 0) {
                 directive = word;
-            } else if (is_path && !takes_url_path(directive)) {
+            } else if (is_nginx_path(directive, word)) {
                 hm_buf_printf(out, "    %s:%u: ", member->path, number);
                 put_text(out, directive);
                 hm_put_u8(out, ' ');
