@@ -218,8 +218,8 @@ def test_both_restore_procedures_return_what_clients_got(boot):
     await_dataset(new_control, "orders")
     for host in new_control, new_worker:
         assert host.run("systemctl is-enabled hivemind-backup.timer").stdout == "enabled\n"
-    new_control.run("rm /srv/is-primary")
-    until("the restored check fails", lambda: not resolves(new_worker, "primary"), SETTLE_S)
+    new_control.run("touch /srv/is-standby")
+    until("the restored check runs", lambda: resolves(new_worker, "standby"), SETTLE_S)
     new_worker.run("apt-get purge -y hivemind && test ! -e /etc/hivemind.restored", timeout=COMMAND_S)
 
 
