@@ -322,7 +322,7 @@ def test_doctor_asks_for_a_copy_if_no_control_node_runs_nginx(lab):
     nginx = lab.add_nginx("n1", more=f"join 127.0.0.2:{lab.control.port};")
     assert run(nginx, "on", "--zone", "bank.example", "--private-ca", "--yes").returncode == 2
     assert not enable(nginx, "home.arpa")["in_backup"]
-    assert "Keep a secret copy" in lab.diagnose("notes")
+    assert "back up one nginx machine" in lab.diagnose("notes")
 
 
 @pytest.mark.full
