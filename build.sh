@@ -620,8 +620,8 @@ do_bench() {
 
 do_model() {
     need $compiler $libraries $running nftables python3-hypothesis
-    configure_plain
-    compile build demo
+    configure_plain tests
+    compile build demo tests/system/survey_problems
     local root=$PWD
     cd "$caller_directory"
     exec "$root/tests/python.sh" "$root/tests/system/model/model_search.py" "$@"

@@ -3,6 +3,7 @@
 #include "core/node/catalog/catalog.h"
 #include "core/node/catalog/module_hosts.h"
 #include "core/node/catalog/service_index.h"
+#include "core/node/catalog/unwell_services.h"
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/runtime/node_struct.h"
 #include "core/private_api/availability_calls.h"
@@ -14,6 +15,14 @@ static const struct hm_indexed_service *find_offer(const struct hm_module_ctx *c
 {
     const struct hm_catalog *catalog = ctx->node->catalog;
     return catalog ? hm_service_index_find(hm_catalog_offers(catalog), service) : NULL;
+}
+
+const struct hm_name *hm_module_next_unwell_service(const struct hm_module_ctx *ctx, size_t *cursor)
+{
+    const struct hm_catalog *catalog = ctx->node->catalog;
+    const struct hm_indexed_service *offer =
+        catalog ? hm_unwell_services_next(catalog, cursor) : nullptr;
+    return offer ? &offer->name : nullptr;
 }
 
 bool hm_module_has_verified_members(const struct hm_module_ctx *ctx)

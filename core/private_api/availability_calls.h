@@ -13,6 +13,9 @@ struct hm_split;
 bool hm_module_has_verified_members(const struct hm_module_ctx *ctx);
 /* Returns true if the leader has marked the member with this lower-case name as unresponsive. */
 bool hm_module_is_unresponsive(const struct hm_module_ctx *ctx, struct hm_bytes member);
+/* Iterates like hm_module_next_service, but skips most services whose instances are all healthy. */
+[[nodiscard]] const struct hm_name *hm_module_next_unwell_service(const struct hm_module_ctx *ctx,
+                                                                  size_t *cursor);
 /* Fills the empty `out` with the instances and the granted sites of a service, as if `split` were
  * its split (core/service/availability.h). The caller frees `out`. */
 void hm_module_evaluate_split(const struct hm_module_ctx *ctx, const struct hm_name *service,

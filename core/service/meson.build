@@ -7,6 +7,7 @@ service_sources = files(
   'host_config.c',
   'instance_key.c',
   'instance_pager.c',
+  'service_summaries.c',
   'instance_selector.c',
   'name_list.c',
   'refusals.c',

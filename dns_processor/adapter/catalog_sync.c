@@ -2,6 +2,7 @@
  * the server answers queries. */
 #include "dns_processor/adapter/catalog_sync.h"
 
+#include "core/private_api/availability_calls.h"
 #include "core/service/traffic_split.h"
 #include "core/wire/node_conditions.h"
 #include "dns_processor/adapter/cluster_view.h"
@@ -446,7 +447,7 @@ static size_t count_unhealthy(const struct hm_dns *dns)
 {
     size_t cursor = 0;
     size_t unhealthy = 0;
-    for (const struct hm_name *at; (at = hm_module_next_service(dns->ctx, &cursor)) != NULL;) {
+    for (const struct hm_name *at; (at = hm_module_next_unwell_service(dns->ctx, &cursor));) {
         struct service_health health = {0};
         hm_module_instances(dns->ctx, at, note_health, &health);
         if (health.has_served && !health.has_healthy) {

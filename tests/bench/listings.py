@@ -33,6 +33,8 @@ FAILING = 10
 CHANGES_PER_SECOND = 200
 RUNS = 3
 GOAL_S = 2
+DOCTOR_GOAL_S = 0.5
+PAGE_GOAL_S = 1
 MEMORY_GOAL_MIB = 256
 WATCHERS = 5000
 PAGE_WATCH_S = 20
@@ -88,7 +90,7 @@ class Bench:
             self.measure(f"services --format json, {place}", lambda: node.cli("services", "--format", "json"),
                          lambda done: len(json.loads(done.stdout)) == self.instances)
             self.measure(f"doctor, {place}", lambda: node.cli("doctor"),
-                         lambda done: f"{FAILING} of {self.hosts} instances unhealthy" in done.stdout)
+                         lambda done: f"{FAILING} of {self.hosts} instances unhealthy" in done.stdout, DOCTOR_GOAL_S)
 
     def measure_paths(self):
         service_count = 1 + (SERVICES - 1) * -(-self.hosts // 20)
@@ -158,7 +160,7 @@ class Bench:
             def read_metric(name):
                 return next(one["value"] for one in browser.call("Performance.getMetrics")["metrics"] if one["name"] == name)
 
-            self.measure("web UI, first picture", open_page, bool)
+            self.measure("web UI opens", open_page, bool, PAGE_GOAL_S)
             browser.call("Performance.enable", timeDomain="threadTicks")
             browser.until("$('link').innerText == 'live' && events.size > 4000")
             browser.requests.clear()
@@ -175,6 +177,7 @@ class Bench:
             for text in "s", "s1", "s12-", "phantom-123", "":
                 browser.run(f"$('find').value = '{text}'; $('find').dispatchEvent(new Event('input'))")
             self.figures.add("web UI, CPU of a key in the search", 1000 * (read_metric("TaskDuration") - script_before) / 5, "ms")
+            self.measure("/ui/search", lambda: self.get("/ui/search?words=web"), lambda body: len(json.loads(body)[0]["hosts"]) == self.hosts)
             assert not browser.complaints, browser.complaints
         finally:
             browser.close()

@@ -6,6 +6,8 @@ clock = shared_library('clock', 'clock.c', name_prefix: '', override_options: ['
 plain_tests += clock
 # Requests the cluster key with a join token, and changes nothing.
 executable('enroll', 'enroll.c', dependencies: [module_dependency['setup'], io])
+# Compares the summaries of services with the listing of all instances, for the model-based test.
+plain_tests += executable('survey_problems', 'model/survey_problems.c', link_whole: program_libs, dependencies: program_deps)
 
 examples = files('examples.sh')
 test('examples', drop_capabilities, args: [examples, hivemind, meson.project_source_root() / 'conf.examples'],

@@ -2,6 +2,7 @@
 
 #include "core/node/catalog/failed_instances.h"
 #include "core/node/catalog/service_index.h"
+#include "core/node/catalog/unwell_services.h"
 #include "core/state/outages/standby_records.h"
 #include "core/state/sites/declared_sites.h"
 
@@ -80,7 +81,6 @@ static void add_service(const struct hm_catalog *catalog, const struct hm_indexe
 {
     const struct hm_service_availability *service = hm_catalog_availability(catalog, offer);
     enum hm_cause cause = hm_instance_set_evaluate(&service->all).cause;
-    out->work++;
     if (cause == HM_CAUSE_DRAINED) {
         cause =
             explain_drained(hm_last_removal_of_service(hm_catalog_records(catalog), &offer->name));
@@ -114,9 +114,10 @@ static void add_service(const struct hm_catalog *catalog, const struct hm_indexe
 
 void hm_outages_collect(const struct hm_catalog *catalog, struct hm_outages *out)
 {
-    const struct hm_service_index *offers = hm_catalog_offers(catalog);
     HM_LOCAL(hm_failed_instances, failed);
-    HM_EACH(offers->items, offers->count, offer) {
+    const struct hm_indexed_service *offer;
+    out->work += hm_catalog_offers(catalog)->count;
+    for (size_t cursor = 0; (offer = hm_unwell_services_next(catalog, &cursor));) {
         add_service(catalog, offer, &failed, out);
     }
     struct hm_name lost;

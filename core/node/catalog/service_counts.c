@@ -1,6 +1,7 @@
 #include "core/node/catalog/service_counts.h"
 
 #include "core/node/catalog/service_index.h"
+#include "core/node/catalog/unwell_services.h"
 
 #include <string.h>
 
@@ -15,7 +16,8 @@ void hm_service_counts_tally(const struct hm_catalog *catalog, struct hm_service
     const struct hm_service_index *offers = hm_catalog_offers(catalog);
     *out = (struct hm_service_counts_tally){.services = offers->count};
     memcpy(out->instances, offers->instance_counts, sizeof out->instances);
-    HM_EACH(offers->items, offers->count, offer) {
+    const struct hm_indexed_service *offer;
+    for (size_t cursor = 0; (offer = hm_unwell_services_next(catalog, &cursor));) {
         out->services_down +=
             !hm_instance_set_has_passing(&hm_catalog_availability(catalog, offer)->all);
     }

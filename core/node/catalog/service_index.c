@@ -70,6 +70,7 @@ static void invalidate_offer(struct hm_indexed_service *offer)
         hm_service_availability_fini(offer->availability);
         hm_free(offer->availability);
         offer->availability = NULL;
+        offer->is_known_well = false;
     }
 }
 

@@ -18,6 +18,7 @@ struct hm_indexed_service {
     size_t count;                                 /* at least 1 */
     struct hm_service_availability *availability; /* a cache; NULL: not evaluated since a change */
     uint64_t declarations_version;                /* of the scope of sites, at that evaluation */
+    bool is_known_well; /* a cache of unwell_services.c, which ends with `availability` */
 };
 
 /* A zeroed struct is an empty index. */

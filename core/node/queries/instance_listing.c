@@ -3,9 +3,11 @@
 #include "core/node/catalog/catalog.h"
 #include "core/node/catalog/outages.h"
 #include "core/node/consumer/initial_sync.h"
+#include "core/node/member/feature_level.h"
 #include "core/node/queries/instance_pages.h"
 #include "core/node/queries/listing_queue.h"
 #include "core/node/queries/member_listing.h"
+#include "core/node/queries/summary_pages.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/service/instance_pager.h"
@@ -158,6 +160,27 @@ static struct hm_instances_page list_instances(const struct hm_node *node,
 
 /* ---- paged queries ---- */
 
+/* Returns false after it has refused the request. */
+static bool read_cursor(struct hm_node *node, const struct hm_request *request,
+                        struct hm_bytes cursor, struct hm_instance_position *out)
+{
+    if (!hm_instance_position_decode(cursor, out)) {
+        hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT,
+                                  "invalid cursor: start the listing again");
+        return false;
+    }
+    return true;
+}
+
+/* Returns the cursor of the next page, which points into `buffer`, or is empty. */
+static struct hm_bytes write_cursor(const struct hm_instance_page *page, struct hm_buf *buffer)
+{
+    if (page->has_more) {
+        hm_instance_position_encode(&page->next, buffer);
+    }
+    return hm_buf_view(buffer);
+}
+
 static size_t answer_page_query(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_instances_page_query *query = &request->message->instances_page_query;
@@ -172,18 +195,34 @@ static size_t answer_page_query(struct hm_node *node, const struct hm_request *r
         .service_count = query->services_count,
         .with_vhosts = query->with_vhosts,
         .not_passing = query->not_passing};
-    if (!hm_instance_position_decode(query->cursor, &selection.from)) {
-        hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT,
-                                  "invalid cursor: start the listing again");
+    if (!read_cursor(node, request, query->cursor, &selection.from)) {
         return 0;
     }
     HM_LOCAL(hm_instance_page, page);
     HM_LOCAL(hm_buf, next);
     struct hm_message reply = HM_MSG(instances_page);
     reply.instances_page = list_instances(node, &selection, query->host.size > 0, &limits, &page);
-    if (page.has_more) {
-        hm_instance_position_encode(&page.next, &next);
-        reply.instances_page.next = hm_buf_view(&next);
+    reply.instances_page.next = write_cursor(&page, &next);
+    hm_incoming_answer(node, request->token, &reply);
+    return page.work;
+}
+
+static size_t answer_summaries_query(struct hm_node *node, const struct hm_request *request)
+{
+    static const struct hm_instance_page_limits limits = {
+        .count = PAGE_ENTRIES_MAX, .bytes = PAGE_BYTES_MAX, .work = HM_LISTING_TURN_WORK};
+    const struct hm_service_summaries_query *query = &request->message->service_summaries_query;
+    struct hm_instance_position from;
+    if (!read_cursor(node, request, query->cursor, &from)) {
+        return 0;
+    }
+    HM_LOCAL(hm_instance_page, page);
+    HM_LOCAL(hm_buf, next);
+    struct hm_message reply = HM_MSG(service_summaries);
+    struct hm_service_summaries *out = &reply.service_summaries;
+    if (!lacks_catalog(node, &page.arena, &out->status, &out->reason)) {
+        *out = hm_summary_page_build(node, query, &from, &limits, &page);
+        out->next = write_cursor(&page, &next);
     }
     hm_incoming_answer(node, request->token, &reply);
     return page.work;
@@ -270,6 +309,8 @@ static hm_listing_handler *choose_handler(const struct hm_message *query)
         return answer_own_query;
     case HM_MSG_outages_query:
         return answer_outages_query;
+    case HM_MSG_service_summaries_query:
+        return answer_summaries_query;
     default:
         return answer_page_query;
     }
@@ -281,6 +322,11 @@ void hm_instance_listing_on_query(struct hm_node *node, const struct hm_request 
     const char *role = has_catalog ? who_knows_more(node) : NULL;
     if (has_catalog && !role) {
         hm_listing_queue_add(node, request, choose_handler(request->message));
+    } else if (request->message->kind == HM_MSG_service_summaries_query &&
+               hm_feature_level(node) < HM_FEATURE_3_1) {
+        hm_incoming_answer_status(node, request->token, HM_NOT_READY,
+                                  "this node has no current service catalog, and the other nodes "
+                                  "may not support summaries yet: try again");
     } else {
         forward_query(node, request, role);
     }

@@ -400,6 +400,14 @@ static void add_address(struct page_builder *builder, const struct hm_catalog_in
     builder->bytes += ADDRESS_BYTES;
 }
 
+static bool omit_if_similar(struct page_builder *builder,
+                            const struct hm_catalog_instance *instance)
+{
+    struct hm_instance_groups *groups = builder->selection->groups;
+    return groups && hm_instance_groups_omit(groups, instance, &builder->split,
+                                             is_passing(builder, instance));
+}
+
 static void list_instance(void *context, const struct hm_catalog_instance *instance)
 {
     struct page_builder *builder = context;
@@ -414,7 +422,7 @@ static void list_instance(void *context, const struct hm_catalog_instance *insta
         page->has_more = true;
         page->next = (struct hm_instance_position){instance->service->name, instance->host->name,
                                                    instance->host->id};
-    } else {
+    } else if (!omit_if_similar(builder, instance)) {
         add_entry(builder, instance);
     }
 }
@@ -436,6 +444,9 @@ static void list_service(struct page_builder *builder, const struct hm_name *nam
     builder->lost_sites = hm_catalog_lost_sites(catalog, name);
     find_implied_sites(builder, name);
     builder->needs_last_resort = needs_last_resort(builder, name);
+    if (builder->selection->groups) {
+        hm_instance_groups_start_service(builder->selection->groups, name);
+    }
     hm_catalog_instances(catalog, name, survey_instance, builder);
     hm_catalog_instances(catalog, name, list_instance, builder);
     hm_site_settings_fini(&builder->settings);

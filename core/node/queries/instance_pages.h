@@ -6,6 +6,7 @@
 #pragma once
 
 #include "core/node/catalog/catalog.h"
+#include "core/node/queries/instance_groups.h"
 #include "core/node/runtime/node_struct.h"
 
 /* A zeroed struct is the start of a listing. */
@@ -31,6 +32,7 @@ struct hm_instance_selection {
     bool with_vhosts;                   /* only instances that announce a virtual host */
     bool not_passing;                   /* only instances that are unhealthy or not served */
     struct hm_instance_position from;   /* the first position that is selected */
+    struct hm_instance_groups *groups;  /* omits similar instances; NULL: none is omitted */
 };
 
 /* A zeroed struct is an empty last page. The entries point into the catalog. */

@@ -9,6 +9,7 @@
 #include "core/node/control/join_requests.h"
 #include "core/node/control/root_key_transfer.h"
 #include "core/node/log_management/named_logs.h"
+#include "core/node/member/feature_level.h"
 #include "core/node/member/joining/joining.h"
 #include "core/node/modules.h"
 #include "core/node/queries/health_text.h"
@@ -20,6 +21,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
+#include "core/service/service_summaries.h"
 #include "core/state/membership/feature_hold.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/message.h"
@@ -183,6 +185,9 @@ void hm_query_on_status_query(struct hm_node *node, const struct hm_request *req
     add_field(node, "name", "%s", node->config.name.text);
     add_field(node, "addr", "%s", HM_ADDR_TEXT(&node->config.addr));
     add_field(node, "release", "%s", HM_VERSION);
+    if (hm_feature_level(node) > 0) {
+        add_field(node, HM_FEATURE_STATUS_FIELD, "%u", hm_feature_level(node));
+    }
     add_hold_field(node);
     add_field(node, "phase", "%s", hm_health_phase_text(node));
     add_field(node, HM_NODE_CONDITIONS_FIELD, "%s", hm_buf_text(&condition_names));

@@ -5,6 +5,7 @@
 #include "core/io/os/interface_addresses.h"
 #include "core/service/availability.h"
 #include "core/service/instance_key.h"
+#include "core/service/instance_pager.h"
 #include "core/service/tags/check_tag.h"
 #include "core/service/tags/files_tag.h"
 #include "core/service/tags/lost_check.h"
@@ -101,25 +102,44 @@ static void try_sites(struct hm_doctor *doctor)
     }
 }
 
+/* Returns the first served instances that the filter selects, and stores their number in `count`.
+ * Reads no further page after it has more than INSTANCES_MAX. The caller frees the result. */
+static struct hm_instance_view *list_first_served(struct hm_doctor *doctor,
+                                                  const struct hm_instances_page_query *filter,
+                                                  size_t *count)
+{
+    HM_LOCAL(hm_instance_pager, pager);
+    struct hm_instance_view *served = nullptr;
+    size_t served_count = 0;
+    while (!pager.is_done && served_count <= INSTANCES_MAX) {
+        const struct hm_message query = hm_instance_pager_next_query(&pager, filter);
+        struct hm_message reply;
+        if (!hm_doctor_query(doctor, &query, HM_MSG_instances_page, &reply)) {
+            break;
+        }
+        const struct hm_instances_reply page =
+            hm_instance_pager_accept(&pager, &reply, &doctor->arena).instances_reply;
+        HM_EACH(page.instances, page.instances_count, instance) {
+            if (instance->served) {
+                HM_APPEND(served, served_count) = *instance;
+            }
+        }
+    }
+    *count = served_count;
+    return served;
+}
+
 /* Connects to the nginx instances if `is_nginx` is true, and otherwise to the backends of virtual
  * hosts. Stops at the first timeout, and then returns false. */
 static bool probe_instances(struct hm_doctor *doctor, bool is_nginx)
 {
-    struct hm_message reply;
-    const struct hm_instances_reply *all = &reply.instances_reply;
-    const struct hm_name sites = hm_name_of(HM_SITES_SERVICE);
-    const struct hm_message query =
-        is_nginx ? HM_MSG(instances_page_query, .services = &(struct hm_label){sites},
-                          .services_count = 1)
-                 : HM_MSG(instances_page_query, .with_vhosts = true);
+    struct hm_label sites = {hm_name_of(HM_SITES_SERVICE)};
+    const struct hm_instances_page_query filter = {
+        .services = &sites, .services_count = is_nginx ? 1 : 0, .with_vhosts = !is_nginx};
+    size_t count;
+    HM_AUTO_FREE struct hm_instance_view *served = list_first_served(doctor, &filter, &count);
     size_t tried = 0;
-    if (!hm_doctor_query(doctor, &query, HM_MSG_instances_reply, &reply)) {
-        return true;
-    }
-    HM_EACH(all->instances, all->instances_count, one) {
-        if (!one->served) {
-            continue;
-        }
+    HM_EACH(served, count, one) {
         if (tried++ == INSTANCES_MAX) {
             hm_doctor_skip(doctor, "only the connections to the first %u %s were tested",
                            INSTANCES_MAX, is_nginx ? "nginx instances" : "backends");

@@ -6,6 +6,7 @@
 
 #include "core/conf/networks.h"
 #include "core/io/os/interface_addresses.h"
+#include "core/service/instance_pager.h"
 #include "core/service/site_selection.h"
 #include "core/service/tags/relay_tag.h"
 #include "modules/commands/nginx/site_reader.h"
@@ -170,6 +171,25 @@ static void check_backend(struct hm_doctor *doctor, const struct hm_instance_vie
     }
 }
 
+/* Lists the published instances, on all hosts, of the services in `own`. */
+static bool query_published(struct hm_doctor *doctor, const struct hm_instances_reply *own,
+                            struct hm_message *reply)
+{
+    HM_AUTO_FREE struct hm_label *services = nullptr;
+    size_t count = 0;
+    HM_EACH(own->instances, own->instances_count, instance) {
+        bool is_new =
+            count == 0 || !hm_name_equal_nocase(&services[count - 1].name, &instance->service);
+        if (is_new && count < HM_LISTED_SERVICES_MAX) {
+            HM_APPEND(services, count) = (struct hm_label){instance->service};
+        }
+    }
+    return hm_doctor_query(doctor,
+                           &HM_MSG(instances_page_query, .services = services,
+                                   .services_count = (uint32_t)count, .with_vhosts = true),
+                           HM_MSG_instances_reply, reply);
+}
+
 void hm_check_exposed_backends(struct hm_doctor *doctor)
 {
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
@@ -182,8 +202,7 @@ void hm_check_exposed_backends(struct hm_doctor *doctor)
         !hm_doctor_query(doctor, &HM_MSG(instances_page_query, .host = hm_name_of(host)),
                          HM_MSG_instances_reply, &own) ||
         own.instances_reply.instances_count == 0 ||
-        !hm_doctor_query(doctor, &HM_MSG(instances_page_query, .with_vhosts = true),
-                         HM_MSG_instances_reply, &sites)) {
+        !query_published(doctor, &own.instances_reply, &sites)) {
         return;
     }
     json_auto_t *certificates =

@@ -13,6 +13,7 @@
 
 #include <hivemind/sites.h>
 
+#include <stdlib.h>
 #include <string.h>
 
 #define ROLE_TIMEOUT_MS 2000u
@@ -38,6 +39,30 @@ bool hm_cluster_survey_has_role(const struct hm_cluster_survey *survey, const ch
 static bool is_member(const struct hm_cluster_survey *survey)
 {
     return hm_node_conditions_read(&survey->status) & HM_NODE_IS_MEMBER;
+}
+
+static bool supports_summaries(const struct hm_cluster_survey *survey)
+{
+    char level[sizeof "4294967295"];
+    return hm_text_copy(hm_status_field(&survey->status, HM_FEATURE_STATUS_FIELD), level,
+                        sizeof level) &&
+           strtoul(level, nullptr, 10) >= HM_FEATURE_3_1;
+}
+
+static bool make_summaries_query(struct hm_cluster_survey *survey, struct hm_message *query)
+{
+    if (!is_member(survey) || !supports_summaries(survey)) {
+        return false;
+    }
+    const struct hm_instance_pager *pager = &survey->services.pager;
+    if (pager->page_count == 0) {
+        survey->summaries_query = hm_summary_query_make(&survey->services, &survey->departures,
+                                                        &survey->needs, &survey->arena);
+    }
+    *query = (struct hm_message){.kind = HM_MSG_service_summaries_query,
+                                 .service_summaries_query = survey->summaries_query};
+    query->service_summaries_query.cursor = hm_buf_view(&pager->cursor);
+    return true;
 }
 
 static bool can_query_role(const struct hm_cluster_survey *survey, const char *role)
@@ -82,12 +107,13 @@ static bool reveals_only_warnings(enum hm_survey_step step)
 
 static bool is_in_part(enum hm_survey_step step, enum hm_survey_part part)
 {
-    bool lists_instances = step == HM_SURVEY_SERVICES || step == HM_SURVEY_SITES;
+    bool lists_instances =
+        step == HM_SURVEY_SERVICES || step == HM_SURVEY_SUMMARIES || step == HM_SURVEY_SITES;
     return part == HM_SURVEY_WHOLE || lists_instances == (part == HM_SURVEY_INSTANCES);
 }
 
 /* Returns false if the current step is to be skipped because its query could only time out. */
-static bool make_query(const struct hm_cluster_survey *survey, struct hm_message *query)
+static bool make_query(struct hm_cluster_survey *survey, struct hm_message *query)
 {
     bool reaches_control = survey->control.reporter.size > 0;
     if (!is_in_part(survey->step, survey->part) ||
@@ -106,7 +132,9 @@ static bool make_query(const struct hm_cluster_survey *survey, struct hm_message
         return is_member(survey);
     case HM_SURVEY_SERVICES:
         *query = HM_MSG(instances_page_query);
-        return is_member(survey);
+        return is_member(survey) && !supports_summaries(survey);
+    case HM_SURVEY_SUMMARIES:
+        return make_summaries_query(survey, query);
     case HM_SURVEY_SITES:
         *query = HM_MSG(outages_query);
         return is_member(survey) && !survey->errors[HM_SURVEY_SERVICES];
@@ -168,6 +196,9 @@ void hm_cluster_survey_turn_to_instances(struct hm_cluster_survey *survey)
 /* Returns where the failure of the current query is recorded. */
 static const char **find_error(struct hm_cluster_survey *survey)
 {
+    if (survey->step == HM_SURVEY_SUMMARIES) {
+        return &survey->errors[HM_SURVEY_SERVICES];
+    }
     return survey->step == HM_SURVEY_ROLES ? &survey->roles[survey->module_index].error
                                            : &survey->errors[survey->step];
 }
@@ -230,14 +261,35 @@ static void record_pauses(struct hm_cluster_survey *survey, const struct hm_answ
     }
 }
 
+struct hm_instances_reply
+hm_cluster_survey_record_summaries(struct hm_cluster_survey *survey,
+                                   const struct hm_service_summaries *reply, struct hm_arena *arena)
+{
+    HM_ASSERT(survey->step == HM_SURVEY_SUMMARIES);
+    const struct hm_instances_reply examples =
+        hm_service_survey_add_summaries(&survey->services, reply, arena);
+    if (!check_status(survey, examples.status, examples.reason) || survey->services.pager.is_done) {
+        advance_step(survey);
+    }
+    return examples;
+}
+
 static const enum hm_message_kind reply_kinds[HM_SURVEY_DONE] = {
-    [HM_SURVEY_STATUS] = HM_MSG_status_reply,    [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
-    [HM_SURVEY_MEMBERS] = HM_MSG_members_reply,  [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
-    [HM_SURVEY_DEPARTURES] = HM_MSG_answer,      [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
-    [HM_SURVEY_BROKEN_ROUTES] = HM_MSG_answer,   [HM_SURVEY_TOKEN_LIFETIMES] = HM_MSG_answer,
-    [HM_SURVEY_SPLITS] = HM_MSG_answer,          [HM_SURVEY_TRAFFIC] = HM_MSG_answer,
-    [HM_SURVEY_ROLES] = HM_MSG_answer,           [HM_SURVEY_SITES] = HM_MSG_instances_reply,
-    [HM_SURVEY_UNDECIDED_RULES] = HM_MSG_answer, [HM_SURVEY_PAUSES] = HM_MSG_answer,
+    [HM_SURVEY_STATUS] = HM_MSG_status_reply,
+    [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
+    [HM_SURVEY_MEMBERS] = HM_MSG_members_reply,
+    [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
+    [HM_SURVEY_DEPARTURES] = HM_MSG_answer,
+    [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
+    [HM_SURVEY_BROKEN_ROUTES] = HM_MSG_answer,
+    [HM_SURVEY_TOKEN_LIFETIMES] = HM_MSG_answer,
+    [HM_SURVEY_SPLITS] = HM_MSG_answer,
+    [HM_SURVEY_TRAFFIC] = HM_MSG_answer,
+    [HM_SURVEY_ROLES] = HM_MSG_answer,
+    [HM_SURVEY_SITES] = HM_MSG_instances_reply,
+    [HM_SURVEY_UNDECIDED_RULES] = HM_MSG_answer,
+    [HM_SURVEY_PAUSES] = HM_MSG_answer,
+    [HM_SURVEY_SUMMARIES] = HM_MSG_service_summaries,
 };
 
 void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
@@ -250,6 +302,11 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
             *find_error(survey) = "the node sent no valid reply";
         }
         advance_step(survey);
+        return;
+    }
+    if (survey->step == HM_SURVEY_SUMMARIES) {
+        HM_LOCAL(hm_arena, arena);
+        (void)hm_cluster_survey_record_summaries(survey, &reply->service_summaries, &arena);
         return;
     }
     switch (survey->step) {
@@ -321,6 +378,7 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
 void hm_cluster_survey_fini(struct hm_cluster_survey *survey)
 {
     hm_service_survey_fini(&survey->services);
+    hm_summary_needs_fini(&survey->needs);
     json_decref(survey->pauses);
     survey->pauses = nullptr;
     hm_arena_fini(&survey->arena);

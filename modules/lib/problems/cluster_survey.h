@@ -9,18 +9,24 @@
 
 #include "core/state/view/scopes.h"
 #include "modules/lib/problems/service_survey.h"
+#include "modules/lib/problems/summary_query.h"
 #include "modules/lib/problems/token_lifetimes.h"
 
 enum hm_survey_step {
     HM_SURVEY_STATUS,
     HM_SURVEY_CONTROL,
-    HM_SURVEY_SERVICES, /* before the large results, because this step may have to wait */
-    HM_SURVEY_SITES,
+    /* Lists all instances, below feature level 14. It precedes the large results, because it may
+     * have to wait. */
+    HM_SURVEY_SERVICES,
     HM_SURVEY_MEMBERS,
     HM_SURVEY_DEPARTURES,
     HM_SURVEY_TOKENS,
     HM_SURVEY_TOKEN_LIFETIMES,
     HM_SURVEY_BROKEN_ROUTES,
+    /* Replaces HM_SURVEY_SERVICES from feature level 14, and records its failure as that step's. It
+     * needs the departures and the routes, and has one query for each page. */
+    HM_SURVEY_SUMMARIES,
+    HM_SURVEY_SITES,
     HM_SURVEY_UNDECIDED_RULES,
     HM_SURVEY_PAUSES,
     HM_SURVEY_SPLITS,
@@ -32,7 +38,7 @@ enum hm_survey_step {
 /* A caller that judges each instance by the rest of the state runs the survey in two parts. */
 enum hm_survey_part {
     HM_SURVEY_WHOLE,
-    HM_SURVEY_BEFORE_INSTANCES, /* omits HM_SURVEY_SERVICES and HM_SURVEY_SITES */
+    HM_SURVEY_BEFORE_INSTANCES, /* omits the services, the summaries and the sites */
     HM_SURVEY_INSTANCES,        /* has only those steps; see hm_cluster_survey_turn_to_instances */
 };
 
@@ -47,6 +53,7 @@ struct hm_cluster_survey {
     bool is_for_voters;        /* see hm_cluster_survey_limit_to_voters */
     const struct hm_control_sides *modules; /* the installed modules; must outlive the survey */
     enum hm_survey_part part;               /* set by the caller */
+    struct hm_summary_needs needs;          /* the caller may add names before the summaries */
     enum hm_survey_step step;
     size_t module_index; /* index of the module that HM_SURVEY_ROLES queries next */
     struct hm_status_reply status;
@@ -55,6 +62,7 @@ struct hm_cluster_survey {
     /* A caller that receives the instances in pages adds those pages, and then records a reply
      * without instances. */
     struct hm_service_survey services;
+    struct hm_service_summaries_query summaries_query; /* made for the first page; in `arena` */
     bool has_all_outages; /* the list of outages is current, so an absent outage has ended */
     struct hm_departure_listing departures; /* the missing machines, and the new members */
     struct hm_tokens_reply tokens;
@@ -83,6 +91,12 @@ bool hm_cluster_survey_next_query(struct hm_cluster_survey *survey, struct hm_me
  * missing reply is recorded in `errors`, and the survey continues. */
 void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
                                     const struct hm_message *reply);
+/* Like hm_cluster_survey_record_reply in the step HM_SURVEY_SUMMARIES. Also returns the page's
+ * examples, which point into `reply` and `arena`. */
+struct hm_instances_reply
+hm_cluster_survey_record_summaries(struct hm_cluster_survey *survey,
+                                   const struct hm_service_summaries *reply,
+                                   struct hm_arena *arena);
 /* If the control plane has not responded, both functions can return false. */
 bool hm_cluster_survey_has_quorum(const struct hm_cluster_survey *survey);
 bool hm_cluster_survey_lacks_quorum(const struct hm_cluster_survey *survey);

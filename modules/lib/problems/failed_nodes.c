@@ -12,7 +12,7 @@ struct new_member {
     struct hm_host_config config;
 };
 
-static struct hm_host_config read_config(struct hm_bytes config, struct hm_arena *arena)
+struct hm_host_config hm_failed_node_read_config(struct hm_bytes config, struct hm_arena *arena)
 {
     struct hm_message message;
     bool is_valid = hm_message_decode_only(config, HM_MSG_host_config, arena, &message) == HM_OK;
@@ -27,8 +27,9 @@ static struct new_member *list_new_members(struct hm_cluster_survey *survey)
     for (uint32_t i = 0; i < listing->members_count; i++) {
         const struct hm_member_config *entry = &listing->members[i];
         hm_index_add(&by_id, hm_hash_id(0, &entry->id), i);
-        list[i] = (struct new_member){.admitted = entry->admitted,
-                                      .config = read_config(entry->config, &survey->arena)};
+        list[i] = (struct new_member){
+            .admitted = entry->admitted,
+            .config = hm_failed_node_read_config(entry->config, &survey->arena)};
     }
     HM_EACH(survey->members.members, survey->members.members_count, view) {
         const struct hm_id *id = &view->member.id;
@@ -73,9 +74,9 @@ size_t hm_failed_nodes_list(struct hm_cluster_survey *survey, uint64_t now_ms,
             hm_service_survey_has_host(&survey->services, &departure->name)) {
             continue;
         }
-        const struct hm_failed_node node = {departure,
-                                            read_config(departure->config, &survey->arena),
-                                            departure->reason == HM_REMOVAL_STOPPED};
+        const struct hm_failed_node node = {
+            departure, hm_failed_node_read_config(departure->config, &survey->arena),
+            departure->reason == HM_REMOVAL_STOPPED};
         struct new_member *replacement =
             HM_FIND(candidates, listing->members_count, candidate, can_replace(candidate, &node));
         if (replacement) {

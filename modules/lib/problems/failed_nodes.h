@@ -17,3 +17,7 @@ size_t hm_failed_nodes_list(struct hm_cluster_survey *survey, uint64_t now_ms,
                             struct hm_failed_node **out);
 /* Returns true if the node was shut down so recently that its absence is no failure. */
 bool hm_failed_node_may_be_rebooting(const struct hm_departure *node, uint64_t now_ms);
+/* Decodes the config of a departure. The result points into `config` and `arena`, and is empty if
+ * the bytes are invalid. */
+[[nodiscard]] struct hm_host_config hm_failed_node_read_config(struct hm_bytes config,
+                                                               struct hm_arena *arena);

@@ -28,27 +28,30 @@ static bool add_name(json_t **set, const struct hm_name *name)
     return true;
 }
 
-static void add_faulty(struct hm_faulty_instances *faulty, const struct hm_instance_view *instance)
+static void add_faulty(struct hm_faulty_instances *faulty, const struct hm_instance_view *instance,
+                       size_t count)
 {
-    if (faulty->count++ < HM_FAULTY_NAMED_MAX) {
+    if (faulty->count < HM_FAULTY_NAMED_MAX) {
         hm_buf_printf(&faulty->reasons, "%s%s: %.*s", faulty->reasons.size ? "; " : "",
                       instance->host.text, HM_TEXT(instance->reason));
     }
+    faulty->count += count;
 }
 
-static void count_instance(struct hm_service_summary *summary,
-                           const struct hm_instance_view *instance)
+/* `instance` stands for `count` similar instances. */
+static void count_instances(struct hm_service_summary *summary,
+                            const struct hm_instance_view *instance, size_t count)
 {
     const struct hm_instance_facts facts = hm_instance_facts_of_view(instance);
     struct hm_split split;
     (void)hm_split_read(instance->split, &split, NULL);
     hm_instance_set_add(&summary->instances, &facts, &split);
-    summary->count++;
+    summary->count += count;
     summary->has_drained |= facts.condition == HM_CONDITION_DRAINING;
     if (!hm_condition_is_working(facts.condition) && facts.condition != HM_CONDITION_DRAINING) {
-        add_faulty(&summary->unhealthy, instance);
+        add_faulty(&summary->unhealthy, instance, count);
         if (facts.condition != HM_CONDITION_WAITING) {
-            add_faulty(&summary->failing, instance);
+            add_faulty(&summary->failing, instance, count);
         }
     }
 }
@@ -91,9 +94,26 @@ void hm_service_survey_add_page(struct hm_service_survey *survey,
                                 const struct hm_instances_reply *page)
 {
     HM_EACH(page->instances, page->instances_count, instance) {
-        count_instance(find_summary(survey, instance), instance);
+        count_instances(find_summary(survey, instance), instance, 1);
         (void)add_name(&survey->host_names, &instance->host);
     }
+    survey->service_total = survey->service_count;
+}
+
+struct hm_instances_reply hm_service_survey_add_summaries(struct hm_service_survey *survey,
+                                                          const struct hm_service_summaries *reply,
+                                                          struct hm_arena *arena)
+{
+    const struct hm_summary_page page = hm_summary_page_accept(&survey->pager, reply, arena);
+    for (uint32_t i = 0; i < page.examples.instances_count; i++) {
+        const struct hm_instance_view *example = &page.examples.instances[i];
+        count_instances(find_summary(survey, example), example, (size_t)page.omitted_counts[i] + 1);
+    }
+    HM_EACH(reply->serving_hosts, reply->serving_hosts_count, host) {
+        (void)add_name(&survey->host_names, &host->name);
+    }
+    survey->service_total = reply->service_total;
+    return page.examples;
 }
 
 /* Returns false if the line does not name a record of this scope. */
@@ -181,6 +201,7 @@ void hm_service_survey_fini(struct hm_service_survey *survey)
         hm_buf_fini(&summary->unhealthy.reasons);
         hm_buf_fini(&summary->failing.reasons);
     }
+    hm_instance_pager_fini(&survey->pager);
     hm_free(survey->services);
     hm_free(survey->routes);
     hm_free(survey->site_outages);

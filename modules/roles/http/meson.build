@@ -50,6 +50,7 @@ module = {
     'routes/metrics.c',
     'routes/node_status.c',
     'routes/operations.c',
+    'routes/page_hosts.c',
     'routes/page_services.c',
     'routes/page_sites.c',
     'routes/page_summary.c',

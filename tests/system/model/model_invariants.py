@@ -2,7 +2,7 @@
 
 1. Responses and DNS answers come from the instances that the manual permits.
 2. No client passes an allowlist or a login, not even while the cluster settles.
-3. Listings, problems, metrics and alerts agree with the model.
+3. Listings, problems, metrics and alerts agree with the model. The summaries of services hide no problem.
 4. A command that takes a site down, or that opens a path, says so. The changes that need --force are refused without it.
 5. A restarted or new nginx behaves like the nginx that kept running.
 6. Between restarts of nginx, the counters of each service equal its proxied and unserved requests.
@@ -20,18 +20,23 @@ import math
 import re
 import socket
 import struct
+import subprocess
 
 import dnsquery
 import model_exemptions as exemptions
 import model_reports as reports
+from cluster import COMMAND_ENVIRONMENT, ENVIRONMENT
 from model_balancing import Pool, dns_instances
 from model_names import BROKEN_PAGE, CLIENTS, DOMAINS, NGINX_ADDRESSES, SERVICES, ZONE, address_of, domain_of, matching_sites
 from model_refusals import list_warned_paths
 from model_routing import Request
 from model_site_file import normalize
+from paths import BUILD
 
 NO_QUORUM = ("no_quorum", None)
 STEPS_THAT_CHANGE_RULES = ("site-apply", "site-delete", "restore")
+SUMMARIES_LEVEL = 14
+SURVEY_PROGRAM = BUILD / "tests" / "system" / "survey_problems"
 
 
 def ensure(condition, description):
@@ -242,6 +247,27 @@ def check_problems(run):
             compare(f"the cause for {subject}", problem.get("cause"), reports.problem_cause(run.state, subject))
     compare("the causes for the sites", {(problem["subject"], problem.get("cause")) for problem in problems if problem["kind"] == "site_unavailable"},
             reports.unavailable_sites(run.state))
+
+
+def check_summaries(run):
+    """The node's summaries of the services give the same problems as the listing of all instances."""
+    node = run.cluster.control
+    level = node.facts().get("control.feature")
+    ensure(level, f"{node.name} does not report its feature level")
+    if int(level) < SUMMARIES_LEVEL:
+        return
+    options = [] if run.state.has_quorum else ["--no-control"]
+    done = subprocess.run([SURVEY_PROGRAM, node.socket, *options], env=ENVIRONMENT | COMMAND_ENVIRONMENT, capture_output=True, text=True, check=False)
+    ensure(done.returncode == 0, f"the surveys failed: {done.stderr}")
+    summarized, full = json.loads(done.stdout)
+    compare("the use of summaries", [summarized["has_summaries"], full["has_summaries"]], [True, False])
+    compare("the number of services in the summaries", summarized["services"], full["services"])
+    compare("the problems from the summaries", list_cluster_problems(summarized), list_cluster_problems(full))
+
+
+def list_cluster_problems(survey):
+    """The texts about the surveyed node can contain durations."""
+    return [problem["title"] if problem["tracking"]["source"] == "core.node" else problem for problem in survey["problems"]]
 
 
 def check_metrics(run):
@@ -477,7 +503,7 @@ ALWAYS = {"allowlists": check_allowlists, "exclusions": check_exclusions, "allow
 # Each group is repeated until it holds.
 SETTLED_REPORTS = {"served": check_served, "availability": check_availability, "splits": check_splits, "metrics": check_metrics,
                    "dns": check_dns, "problems": check_problems, "problem-alerts": check_problem_alerts,
-                   "counters": check_counters}
+                   "counters": check_counters, "summaries": check_summaries}
 SETTLED_TRAFFIC = {"responses": check_responses, "proxies-agree": check_proxies_agree, "shares": check_shares,
                    "sessions": check_sessions, "counted-service": check_counted_service, "like-1.3": check_routing_of_release_1_3}
 AFTER_CHANGE = {"outage-is-named": check_outage_is_named, "losses": check_losses}

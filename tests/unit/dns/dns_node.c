@@ -311,6 +311,11 @@ const struct hm_name *hm_module_next_service(const struct hm_module_ctx *ctx, si
     return catalog.has_host && (*cursor)++ == 0 ? &catalog.service.name : NULL;
 }
 
+const struct hm_name *hm_module_next_unwell_service(const struct hm_module_ctx *ctx, size_t *cursor)
+{
+    return hm_module_next_service(ctx, cursor);
+}
+
 void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *service,
                          void (*each)(void *context, const struct hm_module_instance *instance),
                          void *context)

@@ -37,6 +37,7 @@ unit_tests += [
   ['secure_services', files('test_secure_services.c'), [node_cluster]],
   ['secure_views', files('test_secure_views.c'), [node_cluster]],
   ['service_rules', files('test_service_rules.c'), [node_cluster]],
+  ['service_summaries', files('test_service_summaries.c'), [node, cluster_problems, output, io]],
   ['unresponsive_grace', files('test_unresponsive_grace.c'), [node_cluster]],
 ]
 

@@ -1,9 +1,12 @@
-/* The services and their instances, from GET /ui/services. */
+/* The services, from GET /ui/services. The page has every instance that is not well, but only examples of the others. It loads all
+ * instances only of the expanded services and of the open machine. */
 
 const makeCheckKey = (service, host, port) => `${service.toLowerCase()} ${host} ${port}`;
 const findCheckResult = (service, host, port) => sources.checks.value.get(makeCheckKey(service, host, port)) ?? "";
 
-/* A cluster can have 170,000 instances, so they share the objects for their place and their status. */
+const isHostStopping = host => Boolean(findOwn(sources.summary.value?.stopping?.hosts, host.toLowerCase()));
+
+/* A service can have thousands of instances, so they share the objects for their place and their status. */
 class Instance {
     constructor(service, place, port, status) {
         this.service = service;
@@ -14,16 +17,16 @@ class Instance {
     get host() { return this.place.host; }
     get addr() { return `${this.place.ip}:${this.port}`; }
     get weight() { return this.status.weight; }
-    get isStopping() { return this.status.state === "ok" && Boolean(findOwn(sources.summary.value?.stopping?.hosts, this.host.toLowerCase())); }
+    get isStopping() { return this.status.state === "ok" && isHostStopping(this.host); }
     get state() { return this.isStopping ? "rest" : this.status.state; }
     get checkResult() { return this.status.failsCheck ? findCheckResult(this.service, this.host, this.port) : ""; }
     get reason() { return [this.status.reason, this.isStopping ? "the host is stopping" : this.checkResult].filter(Boolean).join(": "); }
     toJSON() { return [this.service, this.host, this.addr, this.weight, this.state, this.reason]; }
 }
 
-/* `services` maps lower-case names to the results of readService, and `hosts` maps host names to their instances. */
+/* `services` maps lower-case names to the results of readService, and `hosts` maps host names to their instances that are not well. */
 const catalog = {version: 0, instanceCount: 0, services: new Map(), hosts: new Map()};
-const instancesOn = host => catalog.hosts.get(host) || [];
+const unwellOn = host => catalog.hosts.get(host) || [];
 
 function parsePlace(text) {
     const [, ip, host] = text.match(/^(\S*) (.*)$/s);
@@ -38,21 +41,28 @@ function parseStatus(text) {
 /* Decodes one service (page_services.c). `known` has the texts that the response has defined so far. */
 function readService(values, known) {
     const resolve = (value, parse) => typeof value === "number" ? known[value] : known[known.push(parse(value)) - 1];
-    const service = {name: values[0], key: sortKey(values[0]), catalogState: stateOf(values.at(-1)), instances: [], unwell: [], working: 0};
-    for (let i = 1; i < values.length - 1; i += 3) {
+    const omitted = values.at(-2);
+    const service = {name: values[0], key: sortKey(values[0]), catalogState: stateOf(values.at(-1)), listed: [], unwell: [], omitted, working: omitted};
+    for (let i = 1; i < values.length - 2; i += 3) {
         const instance = new Instance(service.name, resolve(values[i], parsePlace), values[i + 1], resolve(values[i + 2], parseStatus));
-        service.instances.push(instance);
+        service.listed.push(instance);
         service.working += instance.status.works;
         if (instance.status.state !== "ok") service.unwell.push(instance);
     }
+    service.count = service.listed.length + omitted;
     return service;
+}
+
+function readServices(services) {
+    const known = [];
+    return services.map(values => readService(values, known));
 }
 
 function removeServices(keys) {
     const removed = keys.map(key => catalog.services.get(key)).filter(Boolean);
     const names = new Set(removed.map(service => service.name));
-    for (const host of new Set(removed.flatMap(service => service.instances.map(one => one.host)))) {
-        const remaining = instancesOn(host).filter(one => !names.has(one.service));
+    for (const host of new Set(removed.flatMap(service => service.unwell.map(one => one.host)))) {
+        const remaining = unwellOn(host).filter(one => !names.has(one.service));
         if (remaining.length) catalog.hosts.set(host, remaining);
         else catalog.hosts.delete(host);
     }
@@ -68,17 +78,32 @@ async function readCatalog() {
         catalog.services.clear();
         catalog.hosts.clear();
     }
-    const known = [];
-    for (const values of services) {
-        const service = readService(values, known);
+    for (const service of readServices(services)) {
         catalog.services.set(service.name.toLowerCase(), service);
-        for (const instance of service.instances) addTo(catalog.hosts, instance.host, instance);
+        for (const instance of service.unwell) addTo(catalog.hosts, instance.host, instance);
     }
     catalog.version = version;
     if (changed?.length === 0) return sources.services.value;
-    catalog.instanceCount = catalog.services.values().reduce((sum, service) => sum + service.instances.length, 0);
+    catalog.instanceCount = catalog.services.values().reduce((sum, service) => sum + service.count, 0);
     return sources.services.value + 1;
 }
+
+const getInstances = async (parameter, text) =>
+    readServices((await get(`ui/services?${parameter}=${encodeURIComponent(text)}`)).services).flatMap(service => service.listed);
+
+/* Loads the omitted instances of the expanded services. Returns a map from lower-case names to {service, instances}, where
+ * `service` is the catalog's entry at the time of the request. */
+async function readExpandedServices() {
+    const loaded = sources.instances.value;
+    const wanted = [...new Set(view.service.map(text => text.toLowerCase()))].map(key => [key, catalog.services.get(key)]).filter(([, service]) => service?.omitted);
+    const isCurrent = ([key, service]) => loaded.get(key)?.service === service;
+    if (wanted.length === loaded.size && wanted.every(isCurrent)) return loaded;
+    return new Map(await Promise.all(wanted.map(async ([key, service]) =>
+        [key, isCurrent([key, service]) ? loaded.get(key) : {service, instances: await getInstances("service", service.name)}])));
+}
+
+/* Returns all instances of an expanded service, or undefined while they are loading. */
+const findAllInstances = service => service.omitted ? sources.instances.value.get(service.name.toLowerCase())?.instances : service.listed;
 
 /* Loads the results of failing checks. The hosts themselves are asked, so this covers only the first services, the expanded
  * services, and the services of the open site. */

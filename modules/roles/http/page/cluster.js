@@ -38,13 +38,13 @@ function joinServices() {
     const sitesOf = mapSitesOfServices();
     const goneOf = new Map();
     for (const node of listMissingNodes()) new Set(node.services).forEach(service => addTo(goneOf, service.toLowerCase(), node));
-    const lost = [...severities].filter(([key]) => !catalog.services.has(key)).map(values => readService(values, []));
+    const lost = [...severities].filter(([key]) => !catalog.services.has(key)).map(([key, severity]) => readService([key, 0, severity], []));
     const services = [...catalog.services.values(), ...lost];
     for (const service of services) {
         const key = service.name.toLowerCase();
         service.gone = goneOf.get(key) ?? [];
         service.sites = sitesOf.get(key) ?? [];
-        service.total = service.instances.length + service.gone.length;
+        service.total = service.count + service.gone.length;
         service.isPaused = paused.has(key);
         service.stopping = findOwn(sources.summary.value?.stopping?.services, key);
         const reported = severities.has(key) ? stateOf(severities.get(key)) : service.catalogState;

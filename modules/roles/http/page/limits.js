@@ -18,6 +18,7 @@ const INSTANCES = 200;        // of one service or machine
 const FAULTS_MAX = 4;         // instances that a problem names
 const DENIED_MAX = 4;         // denied networks beside a path
 const GROUPS_MAX = 24;        // on the map; smaller groups are merged
+const SEARCH_WORDS_MAX = 8;   // that the node searches
 const MARKS = 16;             // beside a service, one for each instance; when there are more, for those that are not well
 const NAMED_MAX = 160;        // members with their names on the map; beyond that, cells alone
 const FEW = 15;               // services beside which a column of events would be much longer

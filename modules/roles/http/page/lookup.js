@@ -64,7 +64,8 @@ const makeStep = (state, ...parts) => make("li", {}, mark(state), make("span", {
 
 function makeInstanceSteps({instances}) {
     const steps = instances.slice(0, INSTANCES).map(({host, addr, returned, reason}) => {
-        const state = instancesOn(host).find(one => one.addr === addr)?.state ?? "rest";
+        const isPresumedWell = sources.services.isCurrent && !isHostStopping(host);
+        const state = unwellOn(host).find(one => one.addr === addr)?.state ?? (isPresumedWell ? "ok" : "rest");
         return makeStep(returned ? state : worstOf(state, "rest"), link("member", host), ` ${addr} is ${returned ? "returned" : "not returned"}`, reason && ": ", prose(reason));
     });
     const gone = findService(related)?.gone.slice(0, INSTANCES) ?? [];

@@ -3,7 +3,7 @@
 const GROUPS = {
     role: member => member.roles.join(" + ") || "no role",
     network: member => member.addr.startsWith("[") ? member.addr.slice(1).split(":").slice(0, 4).join(":") + "::/64" : member.addr.replace(/\.\d+:\d+$/, ".0/24") || "unknown",
-    service: member => [...new Set(instancesOn(member.name).map(one => one.service))].sort().join(" + ") || member.gone?.services.join(" + ") || "none",
+    service: member => sources.groups.value?.labels.get(member.name) || member.gone?.services.join(" + ") || (sources.groups.value ? "none" : "loading"),
 };
 let grouping = "role";
 let cells = [];      // {member, x, y, right}: centres, in order, and where each cell ends with its name
@@ -13,6 +13,19 @@ let active = -1;     // the cell that has the ring
 $("groups").append(make("span", {class: "soft"}, "by"));
 for (const group of Object.keys(GROUPS)) {
     $("groups").append(make("label", {}, make("input", {type: "radio", name: "group", value: group, onchange: () => navigate({group: group === "role" ? "" : group})}), group));
+}
+
+/* Returns {version, labels} while the machines are grouped by service, and otherwise null. `labels` maps hosts to their groups. */
+async function readServiceGroups() {
+    const [version, loaded] = [catalog.version, sources.groups.value];
+    if (view.group !== "service") return null;
+    if (loaded?.version === version) return loaded;
+    const labels = new Map();
+    for (const [services, hosts] of Object.entries((await get("ui/hosts")).groups)) {
+        const label = [...new Set(services.split(" "))].sort().join(" + ");
+        hosts.forEach(host => labels.set(host, label));
+    }
+    return {version, labels};
 }
 
 /* Blocks of one group each, on shelves from left to right: {blocks, height}. */
@@ -89,7 +102,8 @@ function updateMap() {
     showFreshness("members", sources.members);
     grouping = Object.hasOwn(GROUPS, view.group) ? view.group : "role";
     $("groups").querySelector(`[value=${grouping}]`).checked = true;
-    const signature = [asked, related, grouping, sources.members.isCurrent, asked.length || grouping === "service" ? catalog.version : ""].join();
+    const {version, found} = sources.search.value;
+    const signature = [asked, related, grouping, sources.members.isCurrent, asked.length ? [version, ...found.keys()] : "", sources.groups.value?.version].join();
     if (drawn.members !== cluster.members || drawn.signature !== signature) showMap();
     drawn = {members: cluster.members, signature};
 }
@@ -120,7 +134,7 @@ function showMap() {
     pen.textBaseline = "middle";
     cellSize = named ? 14 : pitch;
     cells = [];
-    const listed = matching(cluster.members, memberText);
+    const listed = matchingMachines();
     const found = new Set(asked.length ? listed : []);
     /* Among thousands the few that are not well are larger, and drawn last; the others are pale. */
     const isProminent = state => state === "bad" || state === "doubt";
@@ -182,7 +196,7 @@ function point(index, visible = true) {
         return;
     }
     const {member, x, y} = cell;
-    const ill = instancesOn(member.name).filter(one => one.state !== "ok").slice(0, MARKS).map(one => `${one.service}: ${one.reason}`);
+    const ill = unwellOn(member.name).slice(0, MARKS).map(one => `${one.service}: ${one.reason}`);
     $("cell").textContent = [member.name, member.addr, member.roles.join(" + "), member.words.join(", "), ...ill].join(" · ");
     $("map").setAttribute("aria-activedescendant", "cell");
     const size = cellSize + 6;

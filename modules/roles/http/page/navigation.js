@@ -18,7 +18,8 @@ function applyUrl() {
     if (view.find !== before.find) sources.lookup.read();
     if (view.site !== before.site) readSources("site", "checks");
     if (view.traffic.some(one => !before.traffic.includes(one))) sources.traffic.read();
-    if (view.service.some(one => !before.service.includes(one))) sources.checks.read();
+    if (view.service.some(one => !before.service.includes(one))) readSources("instances", "checks");
+    if (view.group !== before.group) sources.groups.read();
     show();
     closed.forEach(panel => returnFocus.get(panel)?.());
 }

@@ -12,16 +12,31 @@ function makeInstanceRow({state, host, service, addr, reason, weight = 1}, kind)
 
 const makeNoteRow = (...parts) => make("li", {}, make("span", {class: "why soft"}, ...parts));
 const makeOmittedRows = omitted => omitted > 0 ? [makeNoteRow(`and ${omitted.toLocaleString("en")} more`)] : [];
+const makeLoadingRow = () => makeNoteRow("Loading the instances");
+
+/* Returns the states of the instances that are well. Those on a stopping host are out of service. */
+function listWellStates({name, count, unwell}) {
+    const stoppingCount = findOwn(sources.summary.value?.stopping?.instances, name.toLowerCase()) ?? 0;
+    return Array.from({length: count - unwell.length}, (_, i) => i < stoppingCount ? "rest" : "ok");
+}
+
+const sortedInstances = new WeakMap();
+
+function sortInstances(instances) {
+    if (!sortedInstances.has(instances)) sortedInstances.set(instances, sorted(instances, one => `${rank(one.state)} ${one.host}`));
+    return sortedInstances.get(instances);
+}
 
 /* Returns what the row of a service shows. */
 function describeService(service) {
-    const {name, state, isPaused, stopping, working, total, sites, gone, instances, unwell} = service;
-    const dots = [...gone.map(node => describeAbsence(node).state), ...(total > MARKS ? unwell : instances).map(one => one.state)];
-    const row = {name, state, isPaused, pause: findPause(name), stopping, working, total, site: sites[0], siteCount: sites.length, split: instances[0]?.status.split,
+    const {name, state, isPaused, stopping, working, total, sites, gone, listed, unwell} = service;
+    const dots = [...gone.map(node => describeAbsence(node).state), ...unwell.map(one => one.state), ...total > MARKS ? [] : listWellStates(service)];
+    const row = {name, state, isPaused, pause: findPause(name), stopping, working, total, site: sites[0], siteCount: sites.length, split: listed[0]?.status.split,
         dots: dots.sort((a, b) => rank(a) - rank(b)).slice(0, MARKS)};
     if (!isExpanded(name)) return row;
-    service.sortedInstances ??= sorted(instances, one => `${rank(one.state)} ${one.host}`);
-    return {...row, details: {instances: service.sortedInstances.slice(0, INSTANCES), gone: gone.slice(0, INSTANCES), sites: sites.slice(0, TABLE_ROWS),
+    const all = findAllInstances(service);
+    const instances = sortInstances(all ?? listed);
+    return {...row, details: {instances: instances.slice(0, INSTANCES), isLoading: !all, gone: gone.slice(0, INSTANCES), sites: sites.slice(0, TABLE_ROWS),
         omitted: Math.max(0, instances.length - INSTANCES) + Math.max(0, gone.length - INSTANCES),
         domains: sources.zones.value.slice(0, 3).map(zone => `${name}.${zone.zone}`)}};
 }
@@ -34,13 +49,13 @@ function createServiceRow(service) {
     return make("li", {}, make("details", {}, summary, make("ul", {class: "instances"})));
 }
 
-function makeServiceDetails({instances, gone, omitted, sites, domains}) {
+function makeServiceDetails({instances, isLoading, gone, omitted, sites, domains}) {
     return [...instances.map(instance => makeInstanceRow(instance, "member")),
         ...gone.map(node => {
             const {state, word} = describeAbsence(node);
             return make("li", {}, mark(state, word), link("member", node.name), make("span", {class: state}, word));
         }),
-        ...makeOmittedRows(omitted),
+        ...isLoading ? [makeLoadingRow()] : makeOmittedRows(omitted),
         ...sites.map(site => makeNoteRow("Site ", link("site", site))),
         ...domains.map(domain => makeNoteRow(link("find", domain, name(`Show how ${domain} resolves`))))];
 }
@@ -59,7 +74,7 @@ function updateServiceRow(row, {name: service, state, isPaused, pause, stopping,
 
 /* An expanded service is shown even if it does not match the search. */
 function showServices() {
-    const list = matching(cluster.services, serviceText);
+    const list = matchingServices();
     const first = new Set(list.slice(0, countRows("services")));
     const shown = view.service.length ? cluster.services.filter(one => first.has(one) || isExpanded(one.name)) : [...first];
     showFreshness("services", sources.services);
@@ -71,5 +86,5 @@ function showServices() {
         return;
     }
     const advice = ["No services are registered yet. To register an application on port 8080, run this on its machine:", command("hivemind announce web 8080")];
-    fill($("services-list"), [asked.length > 0], () => "", () => make("li", {class: "empty"}), (row, isFiltered) => row.replaceChildren(...isFiltered ? ["No matches"] : advice));
+    fill($("services-list"), [asked.length ? describeEmptySearch() : ""], () => "", () => make("li", {class: "empty"}), (row, text) => row.replaceChildren(...text ? [text] : advice));
 }

@@ -73,7 +73,14 @@ const sources = {
     status: new Source({load: readStatus, pauseMs: () => READ_PAUSE_MS}),
     summary: new Source({load: () => get("ui/summary"), kinds: ANY_EVENT}),
     services: new Source({value: 0, load: readCatalog, kinds: /^(host_|lite_|member_|epoch_|record)/, pauseMs: catalogPauseMs,
-        onChange: () => redraw().then(() => readSources("summary", "sites", "site", "checks", "lookup"))}),
+        onChange: () => redraw().then(() => {
+            readSources("summary", "sites", "site", "checks", "lookup", "groups");
+            refreshOpenDetails();
+        })}),
+    instances: new Source({value: new Map(), load: readExpandedServices, pauseMs: () => DRAW_PAUSE_MS}),
+    machine: new Source({load: readOpenMachine, pauseMs: () => DRAW_PAUSE_MS}),
+    search: new Source({value: {version: 0, found: new Map()}, load: readNodeSearch, pauseMs: () => DRAW_PAUSE_MS}),
+    groups: new Source({load: readServiceGroups}),
     members: new Source({value: [], load: async () => (await get("members?all")).members, kinds: /^(member_|epoch_)/,
         onChange: readListsOfNewRoles}),
     sites: new Source({value: {sites: [], omitted: 0}, load: () => get("ui/sites"), kinds: ANY_EVENT}),
@@ -87,6 +94,9 @@ const sources = {
     lookup: new Source({load: readLookup, kinds: ANY_EVENT, pauseMs: () => DRAW_PAUSE_MS}),
 };
 
+/* The reader's requests for these lists wait for no long pause, but their repetitions do. */
+const refreshOpenDetails = paced(() => Promise.all([sources.instances, sources.machine, sources.search].map(source => source.read())), catalogPauseMs);
+
 let checkedAt = 0; // when all lists were requested last
 
 /* Also reads the lists that are due. A hidden tab needs only the summary, for its title and its icon. */
@@ -98,7 +108,8 @@ async function readStatus() {
     nodeIndex = Number(status.details.index);
     if (sources.status.error || Date.now() - checkedAt > CHECK_MS - POLL_MS / 2) {
         checkedAt = Date.now();
-        readSources(...document.hidden && before ? ["summary"] : ["summary", "members", "sites", "site", "checks", ...ROLE_LISTS]);
+        readSources(...document.hidden && before ? ["summary"] : ["summary", "members", "sites", "site", "checks", "groups", ...ROLE_LISTS]);
+        if (!document.hidden) refreshOpenDetails();
     }
     if (!document.hidden || !before) readSources("services", "events"); // a host can push a change before its event
     const isSame = before && ["name", "release", "epoch"].every(key => before.details[key] === status.details[key]);

@@ -10,7 +10,7 @@ function showLink() {
 /* ---- problems ---- */
 
 const LIST_NAMES = {summary: "state of the cluster", services: "services", members: "machines", sites: "sites", zones: "zones", datasets: "datasets",
-    vips: "virtual IPs", events: "events"};
+    vips: "virtual IPs", events: "events", instances: "instances", machine: "instances of the machine", search: "search results", groups: "groups of machines"};
 
 /* The requests of this page that fail, in the form of the cluster's problems. */
 function listFailedRequests() {

@@ -145,7 +145,7 @@ enum hm_severity hm_headline_write(const struct hm_cluster_survey *survey, const
                                    const char *site_warning, json_t *stopping_hosts,
                                    struct hm_buf *out)
 {
-    const size_t service_count = survey->services.service_count;
+    const size_t service_count = survey->services.service_total;
     if (has_value(json_array_get(problems, 0), "severity", "critical")) {
         write_outage(problems, out);
         return HM_SEVERITY_CRITICAL;

@@ -1,8 +1,9 @@
-/* GET /ui/services: the instances of all services, or of the services that changed, in the compact
- * format of the web UI.
+/* GET /ui/services: the summaries of all services, or of the services that changed, in the compact
+ * format of the web UI; or all instances of one service or host.
  *
- * `services` has one array for each service: the name, three values for each instance, and the
- * severity of the service (severity.h). The values of an instance are:
+ * `services` has one array for each service: the name, three values for each listed instance, the
+ * number of omitted instances, and the severity of the service (severity.h). A summary omits only
+ * instances with the severity `ok`. The values of an instance are:
  *
  *     "IP HOST", PORT, "WEIGHT SEVERITY WORKS FAILS_CHECK SPLIT\nREASON"
  *
@@ -11,18 +12,30 @@
  * Each of the two texts is sent only once. Later occurrences are replaced by a number, which counts
  * the earlier distinct texts.
  */
+#include "core/service/service_summaries.h"
 #include "core/service/tags/internal_tags.h"
 #include "modules/lib/output/show.h"
 #include "modules/roles/http/routes/route_table.h"
 #include "modules/roles/http/routes/severity.h"
 #include "modules/roles/http/server/api.h"
 
+#include <string.h>
+
+enum response_kind : uint8_t {
+    RESPONSE_SUMMARIES, /* of all services */
+    RESPONSE_UPDATE,    /* the summaries of the services in `filter` */
+    RESPONSE_INSTANCES, /* all that `filter` selects */
+    RESPONSE_EMPTY,     /* nothing has changed, or nothing can have the requested name */
+};
+
 struct page_services {
+    enum response_kind kind;
     struct hm_instances_page_query filter;
-    bool is_update; /* only the services in `filter` are listed */
+    struct hm_service_summaries_query summaries;
     uint64_t version;
     struct hm_name open_service; /* the service whose array is open; empty: none */
     enum hm_severity severity;   /* of that service, by its instances so far */
+    uint64_t omitted_count;      /* likewise */
 };
 
 /* Prints a text, or its number if it was printed before. `numbers` maps the texts to their numbers.
@@ -85,6 +98,7 @@ static enum hm_severity judge_service(const struct hm_instance_view *instance)
 static void end_service(const struct page_services *services, struct hm_json_printer *printer)
 {
     if (services->open_service.size) {
+        hm_json_printer_add_item(printer, hm_json_number(services->omitted_count));
         hm_json_printer_add_item(printer, json_string(hm_severity_name(services->severity)));
         hm_json_printer_close(printer, ']');
     }
@@ -97,8 +111,8 @@ static void begin_response(const struct page_services *services, struct hm_json_
         return;
     }
     json_auto_t *version = hm_json_number(services->version);
-    json_auto_t *changed = services->is_update ? json_array() : json_null();
-    HM_EACH(services->filter.services, services->filter.services_count, service) {
+    json_auto_t *changed = services->kind == RESPONSE_SUMMARIES ? json_null() : json_array();
+    HM_EACH(services->summaries.services, services->summaries.services_count, service) {
         json_array_append_new(changed, hm_json_name(&service->name));
     }
     hm_json_printer_open(printer, '{');
@@ -131,6 +145,7 @@ static void add_page(struct hm_http_call *call, const struct hm_instances_reply 
         if (!hm_name_equal_nocase(&services->open_service, &instance->service)) {
             end_service(services, printer);
             services->severity = HM_SEVERITY_OK;
+            services->omitted_count = 0;
             services->open_service = instance->service;
             hm_json_printer_begin_item(printer, NULL);
             hm_json_printer_open(printer, '[');
@@ -141,14 +156,61 @@ static void add_page(struct hm_http_call *call, const struct hm_instances_reply 
             services->severity = severity;
         }
         print_instance(call->listing, instance, &text);
+        if (call->listing->omitted_counts) {
+            services->omitted_count += call->listing->omitted_counts[instance - page->instances];
+        }
     }
 }
 
-static void respond_unchanged(struct hm_http_call *call, const struct page_services *services)
+static void respond_empty(struct hm_http_call *call, const struct page_services *services)
 {
     hm_http_respond(call, 200,
                     json_pack("{s:o, s:[], s:[]}", "version", hm_json_number(services->version),
                               "changed", "services"));
+}
+
+/* Returns false if the text is no name. */
+static bool read_name(const char *text, struct hm_name *out)
+{
+    return *text && hm_name_set(out, text, strlen(text));
+}
+
+static enum response_kind read_request(struct hm_http_call *call, struct page_services *services)
+{
+    struct hm_instances_page_query *filter = &services->filter;
+    const char *service = hm_conf_text(call->values, "service");
+    const char *host = hm_conf_text(call->values, "host");
+    if (service || host) {
+        struct hm_name name;
+        if ((service && !read_name(service, &name)) || (host && !read_name(host, &filter->host))) {
+            return RESPONSE_EMPTY;
+        }
+        filter->services = hm_http_listing_filter(call, service).services;
+        filter->services_count = service ? 1 : 0;
+        return RESPONSE_INSTANCES;
+    }
+    const bool is_update = hm_http_service_changes_since(
+        &call->api->service_changes, (uint64_t)hm_conf_integer(call->values, "since"), &call->arena,
+        filter, &services->version);
+    services->summaries = (struct hm_service_summaries_query){
+        .scope = is_update ? HM_SUMMARY_SCOPE_NAMED : HM_SUMMARY_SCOPE_ALL,
+        .detail = HM_SUMMARY_DETAIL_UNUSUAL,
+        .services = filter->services,
+        .services_count = filter->services_count};
+    if (!is_update) {
+        return RESPONSE_SUMMARIES;
+    }
+    return filter->services_count > 0 ? RESPONSE_UPDATE : RESPONSE_EMPTY;
+}
+
+static bool continue_listing(struct hm_http_call *call, const struct hm_message *reply,
+                             struct hm_message *outcome)
+{
+    const struct page_services *services = call->own;
+    if (services->kind == RESPONSE_INSTANCES) {
+        return hm_http_list_instances(call, reply, &services->filter, add_page, outcome);
+    }
+    return hm_http_list_summaries(call, reply, &services->summaries, add_page, outcome);
 }
 
 static void get_page_services(struct hm_http_call *call, const struct hm_message *reply)
@@ -157,13 +219,11 @@ static void get_page_services(struct hm_http_call *call, const struct hm_message
     struct hm_message outcome;
     if (!services) {
         call->own = services = hm_arena_alloc(&call->arena, 1, sizeof *services);
-        services->is_update = hm_http_service_changes_since(
-            &call->api->service_changes, (uint64_t)hm_conf_integer(call->values, "since"),
-            &call->arena, &services->filter, &services->version);
+        services->kind = read_request(call, services);
     }
-    if (services->is_update && services->filter.services_count == 0) {
-        respond_unchanged(call, services);
-    } else if (hm_http_list_instances(call, reply, &services->filter, add_page, &outcome) &&
+    if (services->kind == RESPONSE_EMPTY) {
+        respond_empty(call, services);
+    } else if (continue_listing(call, reply, &outcome) &&
                (hm_http_listing_is_unknown(&outcome) ||
                 !hm_http_refused(call, &outcome, HM_MSG_instances_reply))) {
         end_response(services, &call->listing->printer);
@@ -175,6 +235,8 @@ static const struct hm_conf_key keys[] = {
     {"since", HM_CONF_INTEGER, .max = INT64_MAX, .absent = "all services",
      .help = "`version` of the previous response; `changed` then lists the services that the "
              "response replaces, or is null if the response has all services"},
+    {"service", HM_CONF_TEXT, .absent = "summaries", .help = "list all instances of this service"},
+    {"host", HM_CONF_TEXT, .absent = "summaries", .help = "list all instances on this host"},
 };
 
 const struct hm_http_route hm_http_get_page_services = {
@@ -182,8 +244,8 @@ const struct hm_http_route hm_http_get_page_services = {
     .path = "/ui/services",
     .right = HM_HTTP_READ,
     .shared = true,
-    .help = "list instances in the compact format of the web UI. This path is not a stable "
-            "interface; other clients should use /services",
+    .help = "summarize the services for the web UI, and omit most healthy instances. This path is "
+            "not a stable interface; other clients should use /services",
     .parameters = {keys, HM_COUNT(keys), "Request parameters."},
     .handle = get_page_services,
     .example = "$URL/ui/services",

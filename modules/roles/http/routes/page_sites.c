@@ -87,17 +87,25 @@ static void respond_sites(struct hm_http_call *call)
 
 /* ---- the stages ---- */
 
+static void add_instances(struct hm_http_call *call, const struct hm_instances_reply *page)
+{
+    struct sites_request *request = call->own;
+    hm_site_report_add_page(&request->report, page);
+}
+
 static void add_page(struct hm_http_call *call, const struct hm_instances_reply *page)
 {
     struct sites_request *request = call->own;
     hm_service_survey_add_page(&request->survey.services, page);
-    hm_site_report_add_page(&request->report, page);
+    add_instances(call, page);
 }
+
+static const struct hm_http_survey_reader reader = {add_page, add_instances};
 
 static void continue_instances(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct sites_request *request = call->own;
-    if (!hm_http_survey_continue(call, reply, &request->survey, add_page)) {
+    if (!hm_http_survey_continue(call, reply, &request->survey, reader)) {
         return;
     }
     hm_site_report_add_survey(&request->report, &request->survey, hm_wall_ms());
@@ -136,6 +144,7 @@ static void continue_figures(struct hm_http_call *call, const struct hm_message 
         return;
     }
     request->stage = STAGE_INSTANCES;
+    hm_site_report_name_needs(&request->report, &request->survey.needs);
     hm_cluster_survey_turn_to_instances(&request->survey);
     continue_instances(call, nullptr);
 }
@@ -143,7 +152,7 @@ static void continue_figures(struct hm_http_call *call, const struct hm_message 
 static void continue_survey(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct sites_request *request = call->own;
-    if (!hm_http_survey_continue(call, reply, &request->survey, nullptr)) {
+    if (!hm_http_survey_continue(call, reply, &request->survey, reader)) {
         return;
     }
     hm_site_report_prepare(&request->report, &request->survey);

@@ -89,8 +89,8 @@ static json_t *list_paused_services(json_t *pauses, json_t *services)
     return names;
 }
 
-/* Returns the stopping hosts, and a sentence for each service that has no other working instance.
- * Also adds those services to `services`. */
+/* Returns the stopping hosts, the numbers of their healthy instances, and a sentence for each
+ * service that has no other working instance. Also adds those services to `services`. */
 static json_t *describe_stopping(const struct hm_stopping_report *report, json_t *services)
 {
     json_t *sentences = json_object();
@@ -104,7 +104,8 @@ static json_t *describe_stopping(const struct hm_stopping_report *report, json_t
             raise_service(services, name, HM_SEVERITY_INFO);
         }
     }
-    return json_pack("{s:O, s:o}", "hosts", report->hosts, "services", sentences);
+    return json_pack("{s:O, s:o, s:O}", "hosts", report->hosts, "services", sentences, "instances",
+                     report->instance_counts);
 }
 
 /* Also adds to `services` what the services have lost with the node. */
@@ -216,11 +217,31 @@ static void read_sites(struct hm_http_call *call)
     }
 }
 
+static void add_instances(struct hm_http_call *call, const struct hm_instances_reply *page)
+{
+    struct summary_request *request = call->own;
+    hm_stopping_report_add_page(&request->stopping, page);
+}
+
 static void add_page(struct hm_http_call *call, const struct hm_instances_reply *page)
 {
     struct summary_request *request = call->own;
     hm_service_survey_add_page(&request->survey.services, page);
-    hm_stopping_report_add_page(&request->stopping, page);
+    add_instances(call, page);
+}
+
+/* Requests the services that the missing and the stopping hosts affect. */
+static void name_needs(struct summary_request *request)
+{
+    struct hm_cluster_survey *survey = &request->survey;
+    HM_EACH(survey->departures.departures, survey->departures.departures_count, departure) {
+        HM_LOCAL(hm_arena, arena);
+        const struct hm_host_config config = hm_failed_node_read_config(departure->config, &arena);
+        HM_EACH(config.services, config.services_count, service) {
+            hm_summary_needs_add(&survey->needs.services, &service->name);
+        }
+    }
+    survey->needs.detailed_hosts = json_incref(request->stopping.hosts);
 }
 
 /* Returns false after it has refused the request. */
@@ -244,15 +265,17 @@ static bool start_request(struct hm_http_call *call)
 static bool continue_survey(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct summary_request *request = call->own;
-    if (!hm_http_survey_continue(call, reply, &request->survey, add_page)) {
+    const struct hm_http_survey_reader reader = {add_page, add_instances};
+    if (!hm_http_survey_continue(call, reply, &request->survey, reader)) {
         return false;
     }
     if (request->survey.part == HM_SURVEY_INSTANCES) {
         return true;
     }
     hm_stopping_report_init(&request->stopping, &request->survey.members);
+    name_needs(request);
     hm_cluster_survey_turn_to_instances(&request->survey);
-    return hm_http_survey_continue(call, nullptr, &request->survey, add_page);
+    return hm_http_survey_continue(call, nullptr, &request->survey, reader);
 }
 
 static void get_page_summary(struct hm_http_call *call, const struct hm_message *reply)
@@ -292,7 +315,7 @@ const struct hm_http_route hm_http_get_page_summary = {
         "{\"severity\": \"ok\", \"headline\": \"Healthy: 1 service\", \"problems\": [], "
         "\"quorum\": {\"voters\": 1, \"reachable\": 1, \"tolerated_failures\": 0, \"leader\": "
         "\"a\"}, \"services\": {}, \"missing\": [], \"paused\": [], \"pauses\": {}, "
-        "\"stopping\": {\"hosts\": {}, \"services\": {}}}",
-    .varying = "services pauses hosts",
+        "\"stopping\": {\"hosts\": {}, \"services\": {}, \"instances\": {}}}",
+    .varying = "services pauses hosts instances",
     .nullable = "quorum tolerated_failures leader",
 };

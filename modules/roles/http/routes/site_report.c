@@ -134,6 +134,21 @@ void hm_site_report_add_figures(struct hm_site_report *report, const char *servi
     find_service(report, &name)->erring_addresses = hm_erring_instances_read(reply);
 }
 
+void hm_site_report_name_needs(const struct hm_site_report *report, struct hm_summary_needs *needs)
+{
+    const bool is_detailed = report->detailed.site.name.size > 0;
+    needs->services = json_incref(is_detailed ? report->instances : report->service_positions);
+    needs->detailed_hosts = json_incref(report->stopping_hosts);
+    needs->detailed_services = json_copy(report->instances);
+    const char *name;
+    json_t *position;
+    json_object_foreach(report->service_positions, name, position) {
+        if (report->services[json_integer_value(position)].erring_addresses) {
+            json_object_set_new_nocheck(needs->detailed_services, name, json_true());
+        }
+    }
+}
+
 static json_t *describe_instance(const struct hm_site_report *report,
                                  const struct hm_instance_view *instance)
 {

@@ -52,7 +52,10 @@ void hm_site_report_prepare(struct hm_site_report *report, const struct hm_clust
 /* Adds the reply to HM_TRAFFIC_REQUEST_FIGURES for a service in that array. */
 void hm_site_report_add_figures(struct hm_site_report *report, const char *service,
                                 struct hm_bytes reply);
-/* Adds a page of the listing of all instances, and copies what it needs. */
+/* Fills the empty `needs` with what the report requires of summaries. Call this after the figures.
+ */
+void hm_site_report_name_needs(const struct hm_site_report *report, struct hm_summary_needs *needs);
+/* Adds a page of all instances, or of such summaries, and copies what it needs. */
 void hm_site_report_add_page(struct hm_site_report *report, const struct hm_instances_reply *page);
 /* Adds the rest of the cluster's state, from a survey that is complete at `now_ms` (Unix time). */
 void hm_site_report_add_survey(struct hm_site_report *report, struct hm_cluster_survey *survey,

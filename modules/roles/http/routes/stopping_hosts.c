@@ -57,7 +57,8 @@ void hm_stopping_report_init(struct hm_stopping_report *report,
 {
     *report = (struct hm_stopping_report){.hosts = hm_stopping_hosts_list(members),
                                           .services = json_object(),
-                                          .sites = json_object()};
+                                          .sites = json_object(),
+                                          .instance_counts = json_object()};
 }
 
 static void add_provider(const struct hm_stopping_report *report, json_t *providers,
@@ -91,6 +92,12 @@ void hm_stopping_report_add_page(struct hm_stopping_report *report,
         }
         const struct hm_name service = hm_name_lower(&instance->service);
         add_provider(report, report->services, service.text, &instance->host);
+        if (hm_severity_of_instance(instance) == HM_SEVERITY_OK &&
+            hm_host_set_has(report->hosts, &instance->host)) {
+            const json_t *count = json_object_get(report->instance_counts, service.text);
+            json_object_set_new_nocheck(report->instance_counts, service.text,
+                                        json_integer(json_integer_value(count) + 1));
+        }
         HM_EACH(instance->sites, instance->sites_count, site) {
             hm_buf_clear(&key);
             hm_buf_printf(&key, "%s %.*s", service.text, HM_TEXT(site->vhost));
@@ -143,4 +150,5 @@ void hm_stopping_report_fini(struct hm_stopping_report *report)
     json_decref(report->hosts);
     json_decref(report->services);
     json_decref(report->sites);
+    json_decref(report->instance_counts);
 }

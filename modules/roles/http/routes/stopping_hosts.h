@@ -21,11 +21,12 @@ struct hm_stopping_report {
      * is a JSON null if one of those hosts is not stopping. */
     json_t *services;
     json_t *sites;
+    json_t *instance_counts; /* maps a lowercase service to its healthy instances on `hosts` */
 };
 
 void hm_stopping_report_init(struct hm_stopping_report *report,
                              const struct hm_members_reply *members);
-/* Adds a page of the listing of all instances, and copies what it needs. */
+/* Adds a page, and copies what it needs. Summaries must have all instances on `report->hosts`. */
 void hm_stopping_report_add_page(struct hm_stopping_report *report,
                                  const struct hm_instances_reply *page);
 /* Returns the new set of the stopping members without which a service, a site, or a role that

@@ -3,15 +3,22 @@
 #include "modules/roles/http/server/api.h"
 
 bool hm_http_survey_continue(struct hm_http_call *call, const struct hm_message *reply,
-                             struct hm_cluster_survey *survey, hm_http_page_handler *add_page)
+                             struct hm_cluster_survey *survey, struct hm_http_survey_reader reader)
 {
     static const struct hm_instances_page_query all_instances;
     struct hm_message outcome;
     if (!reply) {
         survey->modules = &call->api->control_sides;
+    } else if (survey->step == HM_SURVEY_SUMMARIES && reply->kind == HM_MSG_service_summaries) {
+        HM_LOCAL(hm_arena, arena);
+        const struct hm_instances_reply examples =
+            hm_cluster_survey_record_summaries(survey, &reply->service_summaries, &arena);
+        if (reader.add_examples) {
+            reader.add_examples(call, &examples);
+        }
     } else if (survey->step != HM_SURVEY_SERVICES) {
         hm_cluster_survey_record_reply(survey, reply);
-    } else if (hm_http_list_instances(call, reply, &all_instances, add_page, &outcome)) {
+    } else if (hm_http_list_instances(call, reply, &all_instances, reader.add_page, &outcome)) {
         hm_cluster_survey_record_reply(survey, &outcome);
     } else {
         return false;
@@ -51,7 +58,8 @@ struct hm_cluster_survey *hm_http_survey_run(struct hm_http_call *call,
     if (!reply) {
         create_own_survey(call);
     }
-    return hm_http_survey_continue(call, reply, call->own, add_to_own_survey) ? call->own : nullptr;
+    const struct hm_http_survey_reader reader = {.add_page = add_to_own_survey};
+    return hm_http_survey_continue(call, reply, call->own, reader) ? call->own : nullptr;
 }
 
 struct hm_cluster_survey *hm_http_survey_voters(struct hm_http_call *call,
@@ -62,5 +70,6 @@ struct hm_cluster_survey *hm_http_survey_voters(struct hm_http_call *call,
     }
     create_own_survey(call);
     hm_cluster_survey_limit_to_voters(call->own, reply);
-    return hm_http_survey_continue(call, nullptr, call->own, nullptr) ? call->own : nullptr;
+    const struct hm_http_survey_reader reader = {};
+    return hm_http_survey_continue(call, nullptr, call->own, reader) ? call->own : nullptr;
 }

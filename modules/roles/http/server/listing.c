@@ -1,5 +1,6 @@
 #include "modules/roles/http/server/listing.h"
 
+#include "core/service/service_summaries.h"
 #include "modules/roles/http/server/api.h"
 
 #define LARGE_LISTINGS_MAX 256u
@@ -73,8 +74,15 @@ static bool enter_queue(struct hm_http_call *call)
 
 static void request_page(struct hm_http_call *call, const struct hm_instances_page_query *filter)
 {
-    struct hm_message query = hm_instance_pager_next_query(&call->listing->pager, filter);
-    call->listing->stage = HM_HTTP_LISTING_READING;
+    struct hm_http_listing *listing = call->listing;
+    struct hm_message query = HM_MSG(service_summaries_query);
+    if (listing->summaries) {
+        query.service_summaries_query = *listing->summaries;
+        query.service_summaries_query.cursor = hm_buf_view(&listing->pager.cursor);
+    } else {
+        query = hm_instance_pager_next_query(&listing->pager, filter);
+    }
+    listing->stage = HM_HTTP_LISTING_READING;
     hm_http_query(call, &query, 0);
 }
 
@@ -92,8 +100,9 @@ void hm_http_listing_start(struct hm_http_call *call, const struct hm_instances_
     } else {
         call->listing = hm_alloc(1, sizeof *call->listing);
     }
-    *call->listing =
-        (struct hm_http_listing){.printer.out = &call->listing->body, .object = json_object()};
+    *call->listing = (struct hm_http_listing){.printer.out = &call->listing->body,
+                                              .object = json_object(),
+                                              .summaries = call->listing->summaries};
     request_page(call, filter);
 }
 
@@ -112,6 +121,20 @@ static void take_turn(struct hm_http_call *call, const struct hm_instances_page_
     }
 }
 
+/* Like hm_instance_pager_accept, for both kinds of listings. */
+static struct hm_message accept_page(struct hm_http_listing *listing,
+                                     const struct hm_message *reply, struct hm_arena *arena)
+{
+    listing->omitted_counts = nullptr;
+    if (!listing->summaries || reply->kind != HM_MSG_service_summaries) {
+        return hm_instance_pager_accept(&listing->pager, reply, arena);
+    }
+    const struct hm_summary_page page =
+        hm_summary_page_accept(&listing->pager, &reply->service_summaries, arena);
+    listing->omitted_counts = page.omitted_counts;
+    return (struct hm_message){.kind = HM_MSG_instances_reply, .instances_reply = page.examples};
+}
+
 /* Returns true, with the outcome in `page`, at the end of the listing. */
 static bool read_page(struct hm_http_call *call, const struct hm_message *reply,
                       const struct hm_instances_page_query *filter, hm_http_page_handler *add_page,
@@ -119,7 +142,7 @@ static bool read_page(struct hm_http_call *call, const struct hm_message *reply,
 {
     struct hm_http_listing *listing = call->listing;
     HM_LOCAL(hm_arena, arena);
-    *page = hm_instance_pager_accept(&listing->pager, reply, &arena);
+    *page = accept_page(listing, reply, &arena);
     if (page->kind != HM_MSG_instances_reply) {
         return true;
     }
@@ -166,6 +189,17 @@ bool hm_http_list_instances(struct hm_http_call *call, const struct hm_message *
     call->listing->stage = HM_HTTP_LISTING_IDLE;
     leave_queue(call);
     return true;
+}
+
+bool hm_http_list_summaries(struct hm_http_call *call, const struct hm_message *reply,
+                            const struct hm_service_summaries_query *query,
+                            hm_http_page_handler *add_page, struct hm_message *outcome)
+{
+    if (!call->listing) {
+        call->listing = hm_alloc(1, sizeof *call->listing);
+    }
+    call->listing->summaries = query;
+    return hm_http_list_instances(call, reply, nullptr, add_page, outcome);
 }
 
 struct hm_instances_page_query hm_http_listing_filter(struct hm_http_call *call, const char *name)

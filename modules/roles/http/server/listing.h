@@ -23,6 +23,9 @@ struct hm_http_listing {
     struct hm_buf body;
     enum hm_http_listing_stage stage;
     struct hm_instance_pager pager;
+    const struct hm_service_summaries_query *summaries; /* NULL: all instances are listed */
+    /* For a page handler: the field of struct hm_summary_page. */
+    const uint32_t *omitted_counts;
 };
 
 /* The calls whose listings have several pages. Only the first call may read them. A zeroed struct
@@ -43,6 +46,10 @@ typedef void hm_http_page_handler(struct hm_http_call *call, const struct hm_ins
  * another reply of the node; hm_http_refused tests whether the listing is complete. */
 HM_MUST_USE bool hm_http_list_instances(struct hm_http_call *call, const struct hm_message *reply,
                                         const struct hm_instances_page_query *filter,
+                                        hm_http_page_handler *add_page, struct hm_message *outcome);
+/* Likewise for the examples of summaries. `query` must stay valid during the call. */
+HM_MUST_USE bool hm_http_list_summaries(struct hm_http_call *call, const struct hm_message *reply,
+                                        const struct hm_service_summaries_query *query,
                                         hm_http_page_handler *add_page, struct hm_message *outcome);
 /* Starts a listing, as the first call of hm_http_list_instances does. */
 void hm_http_listing_start(struct hm_http_call *call, const struct hm_instances_page_query *filter);

@@ -37,6 +37,7 @@ static enum hm_message_kind answer_to(struct hm_bytes body)
         {HM_MSG_own_instances_query, HM_MSG_instances_reply},
         {HM_MSG_outages_query, HM_MSG_instances_reply},
         {HM_MSG_instances_page_query, HM_MSG_instances_page},
+        {HM_MSG_service_summaries_query, HM_MSG_service_summaries},
         {HM_MSG_events_query, HM_MSG_events_reply},
         {HM_MSG_status_query, HM_MSG_status_reply},
         {HM_MSG_metrics_query, HM_MSG_metrics_reply},

@@ -7,6 +7,7 @@ import re
 import sys
 import threading
 import time
+from urllib.parse import unquote
 
 from paths import ROOT
 
@@ -25,6 +26,26 @@ def documented_headers():
 
 def stamp(ms):
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(ms / 1000)) + f".{ms % 1000:03d}Z"
+
+
+def encode_services(services, omits_healthy):
+    """Returns the key `services` of GET /ui/services. A summary has only the first healthy instance of each service."""
+    numbers = {}
+
+    def encode(value):
+        if isinstance(value, int):
+            return value
+        if value in numbers:
+            return numbers[value]
+        numbers[value] = len(numbers)
+        return value
+
+    rows = []
+    for name, instances in services.items():
+        healthy = [i for i, values in enumerate(instances) if values[2].split()[1] == "ok"]
+        omitted = set(healthy[1:] if omits_healthy else [])
+        rows.append([name, *(encode(value) for i, values in enumerate(instances) if i not in omitted for value in values), len(omitted), "ok"])
+    return rows
 
 
 class Mock(http.server.ThreadingHTTPServer):
@@ -164,34 +185,50 @@ class Mock(http.server.ThreadingHTTPServer):
                 "quorum": {"voters": 3, "reachable": 3, "tolerated_failures": 1, "leader": "control-2"},
                 "services": {one["subject"].lower(): one["severity"] for one in self.problems if one["kind"].startswith("service_")}}
 
-    def list_services(self, since):
-        """GET /ui/services. A version is the position of a copy of all services in `versions`."""
-        current = {}
-        for one in list(self.services):
+    def describe_instances(self, instances):
+        """Returns the values of each instance in GET /ui/services, by service."""
+        services = {}
+        for one in instances:
             ip, port = one["addr"].rsplit(":", 1)
             severity = "info" if one["reason"] == "draining" else {"passing": "ok", "unknown": "info", "failing": "critical"}[one["health"]]
             codes = f"{one['weight']} {severity} {one['served']:d} {one['health'] != 'passing':d} {self.splits.get(one['service'], '')}"
-            current.setdefault(one["service"], []).extend([f"{ip} {one['host']}", int(port), f"{codes}\n{one['reason']}"])
+            services.setdefault(one["service"], []).append([f"{ip} {one['host']}", int(port), f"{codes}\n{one['reason']}"])
+        return services
+
+    def list_services(self, since):
+        """The summaries of GET /ui/services. A version is the position of a copy of all services in `versions`."""
+        current = self.describe_instances(list(self.services))
         if current != self.versions[-1]:
             self.versions.append(current)
         earlier = self.versions[since]
         changed = [name for name in {*earlier, *current} if earlier.get(name) != current.get(name)] if since else None
-        numbers = {}
+        listed = {name: instances for name, instances in current.items() if changed is None or name in changed}
+        return {"version": len(self.versions) - 1, "changed": changed, "services": encode_services(listed, omits_healthy=True)}
 
-        def encode(value):
-            if isinstance(value, int):
-                return value
-            if value in numbers:
-                return numbers[value]
-            numbers[value] = len(numbers)
-            return value
+    def list_instances(self, key, name):
+        """GET /ui/services for one service or host."""
+        listed = self.describe_instances(one for one in list(self.services) if one[key].lower() == name.lower())
+        return {"version": 0, "changed": [], "services": encode_services(listed, omits_healthy=False)}
 
-        services = [[name, *map(encode, values), "ok"] for name, values in current.items() if changed is None or name in changed]
-        return {"version": len(self.versions) - 1, "changed": changed, "services": services}
+    def search(self, word):
+        instances = [{key: one[key].lower() for key in ("service", "host", "addr")} for one in list(self.services)]
+        return {"services": list({one["service"] for one in instances if word in one["host"] or word in one["addr"]}),
+                "hosts": list({one["host"] for one in instances if word in one["service"]})}
+
+    def group_hosts(self):
+        groups = {}
+        for host, instances in list(self.instances_by_host.items()):
+            groups.setdefault(" ".join(one["service"] for one in instances), []).append(host)
+        return {"groups": groups}
 
     def answer(self, path, query):
         if path == "/ui/services":
-            return self.list_services(int(query.get("since", 0)))
+            key = next((key for key in ("service", "host") if key in query), None)
+            return self.list_instances(key, unquote(query[key])) if key else self.list_services(int(query.get("since", 0)))
+        if path == "/ui/search":
+            return [self.search(word) for word in unquote(query["words"]).split()]
+        if path == "/ui/hosts":
+            return self.group_hosts()
         if path.endswith("/checks"):
             return self.checks
         if path == "/members":

@@ -115,8 +115,10 @@ def test_the_web_ui_loads_only_what_has_changed(cluster):
     with contextlib.closing(Browser()) as browser:
         browser.open(f"{cluster.url}/#service={LAST_SERVICE}")
         browser.until("$('link').innerText == 'live' && document.querySelector('details[open]')?.innerText.includes('phantom-69')")
-        count_instances = "[[...catalog.services.values()].flatMap(one => one.instances).length, [...catalog.hosts.values()].flat().length]"
-        assert browser.run(count_instances) == [INSTANCES] * 2
+        assert browser.run("catalog.instanceCount") == INSTANCES
+        assert browser.run("[...catalog.services.values()].flatMap(one => one.listed).length") < INSTANCES / 10
+        browser.run("navigate({member: 'phantom-69'})")
+        browser.until(f"$('member').innerText.includes('and {SERVICES - 200} more')")
         assert browser.run("document.querySelectorAll('details').length") == 101, "the first rows, and the linked service"
 
         assert len(get_json(cluster, f"/ui/services?since={browser.run('catalog.version')}")["services"]) < 100
@@ -131,6 +133,6 @@ def test_the_web_ui_loads_only_what_has_changed(cluster):
         assert host.cli("withdraw", "new-service").returncode == 0
         browser.until("$('services-count').innerText.startsWith('0 of')")
         until("the other tests do not see the service", lambda: host.cli("services", "new-service").returncode == 3)
-        assert browser.run(count_instances) == [INSTANCES] * 2
+        assert browser.run("catalog.instanceCount") == INSTANCES
         assert not [url for url in browser.requests if url.endswith("/services")], browser.requests
         assert not browser.complaints, browser.complaints

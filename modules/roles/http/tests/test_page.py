@@ -341,6 +341,7 @@ def test_the_focus_survives_a_refresh_and_a_panel(node, browser):
     focused = "document.activeElement.innerText"
     browser.open(node.url + "#service=web")
     browser.until(READY)
+    wait_for_text(browser, "services-list", "web-2")
     browser.run("[...document.querySelectorAll('.instances a')].find(one => one.innerText == 'web-2').focus()")
     node.change("web", "web-3", False, "failing its health check", "failing", 0)
     wait_for_text(browser, "services-list", "3 of 4")
@@ -357,6 +358,32 @@ def test_the_focus_survives_a_refresh_and_a_panel(node, browser):
     assert browser.run("document.activeElement.id") == "site"
     browser.press("Escape")
     assert browser.run(f"[$('site').hidden, {focused}]") == [True, "shop.corp.internal"]
+
+
+def company_with_a_shared_host(node):
+    company(node)
+    node.serve("ledger", "api-1", "10.0.1.21:7001")
+    node.serve("ledger", "web-4", "10.0.1.14:7002")
+
+
+@with_page(company_with_a_shared_host)
+def test_omitted_instances_are_loaded_and_searched_on_demand(node, browser):
+    browser.until(READY)
+    assert re.search(r"ledger\s*2 of 2", browser.text("#services-list")) and browser.run("findService('ledger').omitted") == 1
+    assert not [url for url in browser.requests if re.search(r"ui/(search|hosts|services\?(service|host))", url)]
+
+    click(browser, "summary", "ledger")
+    wait_for_text(browser, "services-list", "10.0.1.14:7002")
+    node.serve("ledger", "worker-5", "10.0.3.75:7003")
+    wait_for_text(browser, "services-list", "10.0.3.75:7003")
+    click(browser, ".instances a", "web-4")
+    browser.until("/ledger\\s+10.0.1.14:7002\\s+web\\s+10.0.1.14:8080/.test($('member').innerText)")
+
+    for text, counts in ("web-4 ledger", ["1 of 8", "1 of 26"]), ("14:7002", ["1 of 8", "0 of 26"]), ("ledger", ["1 of 8", "3 of 26"]):
+        search(browser, text)
+        browser.until(f"$('services-count').innerText == '{counts[0]}' && $('members-count').innerText == '{counts[1]}'")
+    click(browser, "#groups [value=service]")
+    browser.until("GROUPS.service(findMachine('web-4')) == 'ledger + web'")
 
 
 @with_page(night)

@@ -267,7 +267,7 @@ def test_a_search_for_a_site_lists_that_site_first(cluster, browser):
         browser.run("redraw()")
         assert read_table(browser, "sites")[0][0] == site, text
     search(browser, f"{cluster.net}31:8081")
-    assert browser.text("#services-list").startswith("cart")
+    browser.until("$('services-list').innerText.startsWith('cart')")
 
 
 def test_the_focus_moves_to_the_first_row_that_a_button_reveals(cluster, browser):
