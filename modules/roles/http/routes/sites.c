@@ -72,11 +72,30 @@ static bool start_request(struct hm_http_call *call, enum hm_site_verb verb)
     return !hm_site_verb_is_change(verb) || read_change(call, &request->operation);
 }
 
+/* Prints one site at a time. A tree of all sites would take several KiB for each reserved name. */
+static void respond_list(struct hm_http_call *call, const struct hm_site_inventory *inventory)
+{
+    struct hm_buf body = {};
+    struct hm_json_printer printer = {.out = &body};
+    json_auto_t *guards = hm_site_inventory_list_guards(inventory);
+    hm_json_printer_open(&printer, '[');
+    HM_EACH(inventory->entries, inventory->count, entry) {
+        hm_json_printer_add_item(&printer, hm_site_inventory_describe(inventory, entry, guards));
+    }
+    hm_json_printer_close(&printer, ']');
+    hm_buf_append_text(&body, "\n");
+    hm_http_respond_bytes(call, 200, hm_http_media_type(call), &body);
+}
+
 static void respond_result(struct hm_http_call *call, struct hm_site_operation *operation)
 {
     json_t *result = operation->result;
     if (operation->status != HM_OK && !operation->requires_force) {
         hm_http_refuse_status(call, operation->status, hm_buf_view(&operation->error));
+        return;
+    }
+    if (operation->verb == HM_SITE_VERB_READ) {
+        respond_list(call, &operation->inventory);
         return;
     }
     if (operation->verb == HM_SITE_VERB_EXPORT) {
@@ -116,7 +135,7 @@ static void handle_verb(struct hm_http_call *call, const struct hm_message *repl
 
 static void get_sites(struct hm_http_call *call, const struct hm_message *reply)
 {
-    handle_verb(call, reply, HM_SITE_VERB_LIST);
+    handle_verb(call, reply, HM_SITE_VERB_READ);
 }
 
 static void get_export(struct hm_http_call *call, const struct hm_message *reply)
