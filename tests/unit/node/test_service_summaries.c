@@ -390,17 +390,31 @@ TEST(summaries_show_the_problems_of_the_full_survey_after_random_changes)
     assert_true(skipped_count > STEP_COUNT && omitted_count > STEP_COUNT);
 }
 
-TEST(a_changed_allowlist_makes_a_service_unwell)
+TEST(a_changed_wildcard_of_another_service_makes_a_service_unwell)
 {
     HM_LOCAL(fixture, fixture);
     start_fixture(&fixture, 1);
-    declare(&fixture.world, SHOP, "shop", "private");
-    assert_true(announce(&fixture.world, FIRST, "shop", "", HM_INTERNAL_TAG));
+    declare(&fixture.world, "*." SHOP, "shop", "private");
+    (void)announce(&fixture.world, FIRST, "api", WWW, HM_INTERNAL_TAG);
     follow_events(&fixture);
     assert_null(hm_unwell_services_next(fixture.node->catalog, &(size_t){}));
-    declare(&fixture.world, SHOP, "shop", "any");
+    declare(&fixture.world, "*." SHOP, "shop", "any");
     follow_events(&fixture);
     assert_non_null(hm_unwell_services_next(fixture.node->catalog, &(size_t){}));
+}
+
+TEST(a_healthy_service_reports_its_lost_site)
+{
+    HM_LOCAL(fixture, fixture);
+    HM_LOCAL(hm_outages, outages);
+    start_fixture(&fixture, 1);
+    assert_true(announce(&fixture.world, FIRST, "shop", PREVIEW, ""));
+    assert_true(announce(&fixture.world, SECOND, "shop", WWW, ""));
+    fail_host(&fixture.world, FIRST);
+    follow_events(&fixture);
+    hm_outages_collect(fixture.node->catalog, &outages);
+    assert_int_equal(outages.count, 1);
+    assert_true(hm_text_is(outages.items->vhost, PREVIEW));
 }
 
 /* Returns the number of instances in the response. */
