@@ -1,7 +1,10 @@
 #include "core/node/queries/summary_pages.h"
 
+#include "core/node/catalog/catalog.h"
+#include "core/node/catalog/instances.h"
 #include "core/node/catalog/service_index.h"
 #include "core/node/catalog/unwell_services.h"
+#include "core/node/queries/instance_groups.h"
 #include "core/service/service_summaries.h"
 
 /* Returns the selected services, with duplicates, and stores their number in `count`. The caller

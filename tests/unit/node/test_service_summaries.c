@@ -394,6 +394,7 @@ TEST(a_changed_wildcard_of_another_service_makes_a_service_unwell)
 {
     HM_LOCAL(fixture, fixture);
     start_fixture(&fixture, 1);
+    assert_int_equal(write_record(&fixture.world, HM_SCOPE_VHOSTS_ALLOW, "a", "*." SHOP), HM_OK);
     declare(&fixture.world, "*." SHOP, "shop", "private");
     (void)announce(&fixture.world, FIRST, "api", WWW, HM_INTERNAL_TAG);
     follow_events(&fixture);
