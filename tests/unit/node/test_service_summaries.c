@@ -10,6 +10,7 @@
 #include "tests/unit/state/sites/site_world.h"
 
 static constexpr uint16_t HOST_COUNT = 12;
+static constexpr uint16_t HOSTS_END = FIRST + HOST_COUNT; /* the key after that of the last host */
 static constexpr uint64_t SEED_COUNT = 8;
 static constexpr unsigned STEP_COUNT = 150;
 
@@ -53,7 +54,7 @@ static void follow_events(struct fixture *fixture)
             hm_catalog_record(fixture->node->catalog, &change->scope, change->key, 0);
         }
     }
-    for (uint16_t key = FIRST; key < FIRST + HOST_COUNT; key++) {
+    for (uint16_t key = FIRST; key < HOSTS_END; key++) {
         const struct hm_id host = id_of(world, key);
         hm_catalog_refresh(fixture->node->catalog, &host);
     }
@@ -63,7 +64,7 @@ static void start_fixture(struct fixture *fixture, uint64_t seed)
 {
     struct world *world = &fixture->world;
     begin(world);
-    for (uint16_t key = FIRST; key < FIRST + HOST_COUNT; key++) {
+    for (uint16_t key = FIRST; key < HOSTS_END; key++) {
         assert_int_equal(admit(world, by_root, key, name_host(key).text, "host"), HM_OK);
     }
     fixture->node = hm_alloc(1, sizeof *fixture->node);
@@ -130,7 +131,8 @@ static void change_instances(struct fixture *fixture, uint16_t first, uint16_t c
                                           .services_count = (uint32_t)hm_random_below(random, 3),
                                           .addresses = addresses,
                                           .addresses_count = (uint32_t)hm_random_below(random, 3)};
-    for (uint16_t key = first; key < hm_min(first + count, FIRST + HOST_COUNT); key++) {
+    const uint16_t end = (uint16_t)hm_min(first + count, HOSTS_END);
+    for (uint16_t key = first; key < end; key++) {
         publish_config(&fixture->world, key, &config);
     }
 }
@@ -435,7 +437,7 @@ TEST(the_query_selects_the_services_and_the_details)
     struct hm_service instances[] = {
         {hm_name_of("shop"), 80, 1},
         {hm_name_of("api"), 81, 1, .checked = true, .health = HM_HEALTH_FAILING}};
-    for (uint16_t key = FIRST; key < FIRST + HOST_COUNT; key++) {
+    for (uint16_t key = FIRST; key < HOSTS_END; key++) {
         publish_config(&fixture.world, key,
                        &(struct hm_host_config){.services = instances, .services_count = 2});
     }
