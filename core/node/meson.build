@@ -94,6 +94,7 @@ node_sources = files(
   'runtime/data_format.c',
   'runtime/envelope.c',
   'runtime/generation.c',
+  'runtime/idle_buffers.c',
   'runtime/inbound_policy.c',
   'runtime/incoming_requests.c',
   'runtime/io_queue.c',

@@ -112,8 +112,7 @@ void hm_node_free(struct hm_node *node)
     hm_modules_close(node);
     HM_FREE_ALL(node->module_files, node->module_file_count, file, hm_bytes_free(file->content));
     hm_view_fini(&node->own_view);
-    hm_free(node->actions.items);
-    hm_buf_fini(&node->actions.bytes);
+    hm_io_queue_release(&node->actions);
     hm_arena_fini(&node->arena);
     hm_buf_fini(&node->local_messages);
     hm_subsystems_free(node);

@@ -41,6 +41,13 @@ bool hm_io_queue_next(struct hm_node *node, struct hm_io_action *out)
     return true;
 }
 
+void hm_io_queue_release(struct hm_io_queue *queue)
+{
+    hm_free(queue->items);
+    hm_buf_fini(&queue->bytes);
+    *queue = (struct hm_io_queue){.log_limit = queue->log_limit};
+}
+
 /* Counts a log line against the peer that caused it, and returns the count in the current
  * window. Returns 0 if the line identifies no peer, or if the log level is debug. */
 static uint32_t count_of_peer(struct hm_node *node, const char *event, const char *line)

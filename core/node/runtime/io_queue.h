@@ -34,6 +34,8 @@ void hm_io_queue_log(struct hm_node *node, enum hm_log_level level, const char *
 void hm_io_queue_add(struct hm_node *node, const struct hm_io_action *action);
 /* Pops the oldest action into `out`. Returns false if the queue is empty. */
 bool hm_io_queue_next(struct hm_node *node, struct hm_io_action *out);
+/* Frees the buffers of a queue, with the actions that remain. The queue stays usable. */
+void hm_io_queue_release(struct hm_io_queue *queue);
 /* Sends a message over the transport that its policy allows. A message that is too large for a
  * datagram is sent over a stream. A message to this node itself is delivered in the next pump.
  * Does nothing if the receiver's address is unknown. */

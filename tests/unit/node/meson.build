@@ -8,6 +8,7 @@ unit_tests += [
   ['feature_level', files('test_feature_level.c'), [node_cluster]],
   ['consumer_costs', files('test_consumer_costs.c'), [node_cluster]],
   ['generations', files('test_generations.c'), [node_cluster]],
+  ['idle_buffers', files('test_idle_buffers.c'), [node_cluster]],
   ['listings', files('test_listings.c'), [node_cluster]],
   ['log_calls', files('test_log_calls.c'), [node_cluster]],
   ['log_state', files('test_log_state.c'), [node_cluster]],
