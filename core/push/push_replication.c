@@ -54,7 +54,7 @@ static void try_target(struct hm_pusher *push, hm_ms now, struct hm_push_target 
     if (has_acked_current_version(push, target)) {
         target->retry_at = HM_NEVER;
     } else if (now >= target->retry_at) {
-        hm_ms wait = RETRY_MS << hm_min(target->tries, 5);
+        hm_ms wait = (hm_ms)hm_max(push->config.retry_ms, RETRY_MS) << hm_min(target->tries, 5);
         wait = hm_min(wait, RETRY_MAX_MS);
         send_to(push, &target->peer);
         target->tries++;

@@ -13,6 +13,8 @@ struct hm_push_config {
     /* Consumers to push to per role; 0: 3. If this node is a consumer, it is an additional
      * target. */
     uint32_t fanout;
+    /* Delay of the first retry, if more than 300 ms. The caller may change it at any time. */
+    uint32_t retry_ms;
 };
 
 struct hm_push_target {

@@ -5,6 +5,7 @@
 #include "core/crypto/signatures.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/outgoing_requests.h"
+#include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
 #include "core/private_api/host_calls.h"
 #include "core/private_api/host_services.h"
@@ -172,6 +173,13 @@ void hm_local_services_on_user_event(struct hm_node *node, const struct hm_user_
 
 /* ---- publishing ---- */
 
+static void push_config(struct hm_node *node)
+{
+    struct hm_host_state state = local_state(node);
+    node->pusher.config.retry_ms = hm_peers_config_retry_ms(node);
+    (void)hm_push_publish(&node->pusher, node->now, &state);
+}
+
 uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config)
 {
     struct hm_node *node = ctx->node;
@@ -189,8 +197,7 @@ uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config)
     }
     set_config(own, config);
     own->version = (struct hm_version){node->boot, own->version.seq + 1};
-    struct hm_host_state state = local_state(node);
-    (void)hm_push_publish(&node->pusher, node->now, &state);
+    push_config(node);
     return own->version.seq;
 }
 
@@ -201,8 +208,7 @@ void hm_local_services_republish(struct hm_node *node)
         own->version.seq++;
         /* That commit belonged to the previous membership. */
         own->committed = (struct hm_version){0};
-        struct hm_host_state state = local_state(node);
-        (void)hm_push_publish(&node->pusher, node->now, &state);
+        push_config(node);
     }
 }
 

@@ -213,7 +213,11 @@ static void send_call(struct hm_node *node, struct hm_call *call)
     call->peer = to;
     call->attempt++;
     hm_ms wait = HM_RETRY_STEP_MS * call->attempt;
-    wait = hm_min(wait, RETRY_MAX_MS) + spread_retry(node, call);
+    wait = hm_min(wait, RETRY_MAX_MS);
+    if (call->kind == HM_CALL_HOST && !own) {
+        wait = hm_max(wait, hm_peers_config_retry_ms(node));
+    }
+    wait += spread_retry(node, call);
     hm_calls_try_at(&node->calls, call, is_submit(node, call) ? node->now + wait : HM_NEVER);
 }
 

@@ -1,6 +1,7 @@
 /* Finds peers among the members and voters that this node knows. */
 #include "core/node/runtime/peers.h"
 
+#include "core/state/authorization/authorization.h"
 #include "core/state/membership/feature_hold.h"
 #include "core/wire/legacy_phrases.h"
 
@@ -10,6 +11,8 @@
 #define SPREAD_DOUBLINGS_MAX 5u
 #define SPREAD_FIRST_MS      4u /* for each SPREAD_MEMBERS members */
 
+constexpr uint32_t CONFIG_RETRY_US = 300; /* for each member */
+
 hm_ms hm_peers_spread_retry(struct hm_node *node, uint32_t attempt)
 {
     hm_ms first_ms = hm_min(node->view->total, UINT16_MAX) / SPREAD_MEMBERS * SPREAD_FIRST_MS;
@@ -17,6 +20,11 @@ hm_ms hm_peers_spread_retry(struct hm_node *node, uint32_t attempt)
         return 0;
     }
     return hm_random_below(&node->random, first_ms << hm_min(attempt, SPREAD_DOUBLINGS_MAX));
+}
+
+uint32_t hm_peers_config_retry_ms(const struct hm_node *node)
+{
+    return (uint32_t)hm_min(node->view->total, HM_AUTHORIZATIONS_MAX) * CONFIG_RETRY_US / 1000;
 }
 
 struct hm_member hm_peers_own_member(const struct hm_node *node, struct hm_label *roles)

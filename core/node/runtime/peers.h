@@ -63,3 +63,7 @@ bool hm_peers_lack_quorum(const struct hm_other_voters *others, bool leaves,
  * request to the control plane. The addition grows with the attempts and with the cluster, so that
  * all hosts together retry at a bounded rate. Returns 0 on servers and in small clusters. */
 hm_ms hm_peers_spread_retry(struct hm_node *node, uint32_t attempt);
+/* Returns the minimum delay, in milliseconds, before a host repeats an unanswered push or submit
+ * of its config. If all hosts change at once, a server needs about this long for their handshakes,
+ * and an earlier retry only adds to that work. */
+uint32_t hm_peers_config_retry_ms(const struct hm_node *node);

@@ -647,6 +647,24 @@ TEST(test_pushes_reach_every_consumer_role)
     hm_push_fini(&push);
 }
 
+TEST(test_the_first_retry_of_a_push_waits_at_least_300_ms)
+{
+    static const uint32_t delays_ms[][2] = {{0, 300}, {200, 300}, {3000, 3000}};
+    uint8_t bytes[64];
+    struct hm_peer consumer = net_peer(1);
+    struct hm_host_state own = state_of(20, 1, sizeof bytes, bytes);
+    for (size_t i = 0; i < HM_COUNT(delays_ms); i++) {
+        struct hm_pusher push;
+        uint32_t expected_ms = delays_ms[i][1];
+        hm_push_init(&push, &(struct hm_push_config){.self = own.host, .retry_ms = delays_ms[i][0]},
+                     1);
+        hm_push_set_consumers(&push, 0, 0, &consumer, 1);
+        assert_int_equal(hm_push_publish(&push, 0, &own), HM_OK);
+        assert_in_range(hm_push_deadline(&push), expected_ms, expected_ms + expected_ms / 8);
+        hm_push_fini(&push);
+    }
+}
+
 /* A restarted consumer has forgotten what it acknowledged. If it lacks anything, the host pushes
  * until the consumer acknowledges again. */
 TEST(test_a_requester_receives_what_it_lacks)
