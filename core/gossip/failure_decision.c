@@ -46,8 +46,7 @@
 #define DEBT_PER_INQUIRY_MS 20u
 #define DEBT_FREE_MS        1000u
 #define DEBT_MAX_MS         2000u
-#define MARK_REPEAT_MS      1000u /* interval at which all marks are repeated */
-#define MARK_INTERVAL_MS    100u  /* minimum interval between two rounds of new marks */
+#define MARK_INTERVAL_MS    100u /* minimum interval between two rounds of new marks */
 
 /* An observer's response about the target. */
 enum {
@@ -144,11 +143,15 @@ static struct hm_failure_decision_vote *find_vote(const struct hm_failure_decisi
 }
 
 /* Returns true if all observers that report the target as gone belong to one family. `or_may`
- * includes the observers that have not reported yet. */
+ * includes the observers that have not reported yet. In a final inquiry, the leader's pings are
+ * evidence from outside the family. */
 static bool is_one_family(const struct hm_failure_decision_inquiry *inquiry, bool or_may)
 {
     const struct hm_id *first = NULL;
     bool is_any = false;
+    if (inquiry->is_final) {
+        return false;
+    }
     HM_EACH(inquiry->votes, inquiry->vote_count, vote) {
         if (vote->response != GONE && !(or_may && vote->response <= PROBING)) {
             continue;
@@ -229,17 +232,27 @@ static bool is_live(const struct hm_failure_decision *decision, const struct hm_
                         (inquiry->rounds == 0 || count_votes(inquiry, ALIVE) > 0));
 }
 
+static bool is_missing(const struct hm_failure_decision *decision, const struct hm_id *id)
+{
+    return decision->config.is_missing && decision->config.is_missing(decision->config.context, id);
+}
+
 /* Context of a search for observers. */
 struct search {
     const struct hm_failure_decision *decision;
     hm_ms now;
+    size_t skipped; /* candidates that were rejected as missing */
 };
 
 /* Returns true if the node is likely to respond. A suspected node qualifies only if the inquiry
  * is new or an observer found the node alive. */
 static bool may_answer(void *context, const struct hm_id *id)
 {
-    const struct search *search = context;
+    struct search *search = context;
+    if (is_missing(search->decision, id)) {
+        search->skipped++;
+        return false;
+    }
     const struct hm_failure_decision_inquiry *inquiry = find_inquiry(search->decision, id);
     return is_live(search->decision, id) &&
            (!inquiry || search->now < inquiry->opened_at + PROBE_RESULT_MS ||
@@ -284,7 +297,7 @@ static void query_observers(struct hm_failure_decision *decision, hm_ms now,
                             struct hm_failure_decision_inquiry *inquiry, const struct hm_id *by)
 {
     struct hm_peer peers[VOTES_MAX];
-    struct search search = {decision, now};
+    struct search search = {.decision = decision, .now = now};
     const struct hm_failure_decision_config *config = &decision->config;
     inquiry->next_at = now + CONFIRM_MS;
     decision->tick_at = hm_min(decision->tick_at, inquiry->next_at);
@@ -292,6 +305,7 @@ static void query_observers(struct hm_failure_decision *decision, hm_ms now,
     size_t count = is_full ? 0
                            : config->observers(config->context, &inquiry->target.id, may_answer,
                                                &search, peers, VOTES_MAX);
+    inquiry->skipped = (uint8_t)hm_max(inquiry->skipped, hm_min(search.skipped, OBSERVERS_FULL));
     for (size_t i = 0; i < count; i++) {
         query_observer(decision, now, inquiry, &peers[i], by);
     }
@@ -301,10 +315,10 @@ static void query_observers(struct hm_failure_decision *decision, hm_ms now,
     }
 }
 
-static struct hm_failure_decision_inquiry *open_inquiry(struct hm_failure_decision *decision,
-                                                        hm_ms now, const struct hm_id *target,
-                                                        uint64_t incarnation,
-                                                        const struct hm_id *by)
+/* Returns NULL if the target is this node or not a member. */
+static struct hm_failure_decision_inquiry *add_inquiry(struct hm_failure_decision *decision,
+                                                       hm_ms now, const struct hm_id *target,
+                                                       uint64_t incarnation)
 {
     struct hm_peer peer;
     /* The leader is in contact with a quorum, so it ignores reports about itself. */
@@ -314,13 +328,22 @@ static struct hm_failure_decision_inquiry *open_inquiry(struct hm_failure_decisi
     }
     hm_index_add(&decision->by_id, hm_hash_id(0, target), (uint32_t)decision->count);
     struct hm_failure_decision_inquiry *inquiry = &HM_APPEND(decision->inquiries, decision->count);
-    *inquiry = (struct hm_failure_decision_inquiry){.target = peer,
-                                                    .incarnation = incarnation,
-                                                    .probe_failed = !hm_id_is_none(by),
-                                                    .opened_at = now,
-                                                    .round_at = now + ANSWER_MS};
+    *inquiry = (struct hm_failure_decision_inquiry){
+        .target = peer, .incarnation = incarnation, .opened_at = now, .round_at = now + ANSWER_MS};
     inquiry->relayed = decision->count >= RELAY_INQUIRIES_MAX ? RELAYED_MAX : 0;
-    query_observers(decision, now, inquiry, by);
+    return inquiry;
+}
+
+static struct hm_failure_decision_inquiry *open_inquiry(struct hm_failure_decision *decision,
+                                                        hm_ms now, const struct hm_id *target,
+                                                        uint64_t incarnation,
+                                                        const struct hm_id *by)
+{
+    struct hm_failure_decision_inquiry *inquiry = add_inquiry(decision, now, target, incarnation);
+    if (inquiry) {
+        inquiry->probe_failed = !hm_id_is_none(by);
+        query_observers(decision, now, inquiry, by);
+    }
     return inquiry;
 }
 
@@ -348,7 +371,8 @@ static bool is_gone(struct hm_failure_decision *decision,
 {
     size_t d = 0;
     size_t gone = 0;
-    size_t requested = 0; /* observers that were asked, and are still members */
+    /* Observers that were asked and are still members, or that would not have responded. */
+    size_t requested = inquiry->skipped;
     HM_EACH(inquiry->votes, inquiry->vote_count, vote) {
         struct hm_peer known;
         if (decision->config.member(decision->config.context, &vote->peer.id, &known)) {
@@ -381,7 +405,7 @@ static void decide_inquiry(struct hm_failure_decision *decision, hm_ms now,
 {
     bool gone = is_gone(decision, inquiry);
     hm_ms *since = batch_time_of(decision, inquiry);
-    if (gone && !inquiry->decided && *since > now) {
+    if (gone && !inquiry->decided && !inquiry->is_final && *since > now) {
         *since = now;
     }
     inquiry->decided = gone;
@@ -462,6 +486,58 @@ void hm_failure_decision_deny_grace(struct hm_failure_decision *decision, hm_ms 
         *since = hm_min(now, *since);
     }
     end_grace(inquiry, HM_FAILURE_GRACE_DENIED);
+}
+
+/* ---- the roll call ---- */
+
+static bool is_early(const struct hm_failure_decision_inquiry *inquiry)
+{
+    return inquiry->grace == HM_FAILURE_GRACE_UNUSED && inquiry->reported_until == 0;
+}
+
+size_t hm_failure_decision_count_early(const struct hm_failure_decision *decision,
+                                       bool (*may_call)(void *context, const struct hm_id *id))
+{
+    return HM_SUM(decision->inquiries, decision->count, inquiry,
+                  is_early(inquiry) && !inquiry->disputed &&
+                      may_call(decision->config.context, &inquiry->target.id));
+}
+
+void hm_failure_decision_close_early(struct hm_failure_decision *decision,
+                                     bool (*may_call)(void *context, const struct hm_id *id))
+{
+    for (size_t i = decision->count; i > 0; i--) {
+        struct hm_failure_decision_inquiry *inquiry = &decision->inquiries[i - 1];
+        if (is_early(inquiry) && may_call(decision->config.context, &inquiry->target.id)) {
+            close_inquiry(decision, inquiry);
+        }
+    }
+}
+
+void hm_failure_decision_open_final(struct hm_failure_decision *decision, hm_ms now,
+                                    const struct hm_id *target, uint64_t incarnation)
+{
+    hm_failure_decision_forget(decision, target);
+    struct hm_failure_decision_inquiry *inquiry = add_inquiry(decision, now, target, incarnation);
+    if (inquiry) {
+        inquiry->is_final = true;
+        inquiry->probe_failed = true;
+        inquiry->relayed = RELAYED_MAX;
+        inquiry->grace = HM_FAILURE_GRACE_DENIED;
+        query_observers(decision, now, inquiry, &(struct hm_id){});
+    }
+}
+
+const struct hm_failure_decision_inquiry *
+hm_failure_decision_find(const struct hm_failure_decision *decision, const struct hm_id *target)
+{
+    return find_inquiry(decision, target);
+}
+
+bool hm_failure_decision_has_failed(const struct hm_failure_decision_inquiry *inquiry)
+{
+    return !inquiry || !inquiry->is_final || inquiry->disputed ||
+           (!inquiry->decided && inquiry->rounds >= ROUNDS_MAX);
 }
 
 /* ---- messages ---- */
@@ -557,7 +633,8 @@ static void assert_inquiry_invariants(const struct hm_failure_decision *decision
         HM_ASSERT(find_inquiry(decision, &inquiry->target.id) == inquiry);
         HM_ASSERT(inquiry->vote_count <= VOTES_MAX);
         HM_ASSERT(inquiry->relayed <= RELAYED_MAX);
-        HM_ASSERT(!inquiry->decided || has_batch); /* every decision has a batch scheduled */
+        /* Every decision has a batch scheduled. */
+        HM_ASSERT(!inquiry->decided || inquiry->is_final || has_batch);
     }
 }
 
@@ -618,7 +695,7 @@ static void review_votes(struct hm_failure_decision *decision, hm_ms now, size_t
             continue;
         }
         struct hm_id id = vote->peer.id;
-        bool is_unknown = !find_inquiry(decision, &id);
+        bool is_unknown = !find_inquiry(decision, &id) && !is_missing(decision, &id);
         if (is_unknown && !may_speculate(decision, now)) {
             continue; /* until the next review */
         }
@@ -769,7 +846,7 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
     decision->decided_at = HM_NEVER;
     decision->settled_at = HM_NEVER;
     HM_EACH(decision->inquiries, decision->count, inquiry) {
-        if (!inquiry->decided) {
+        if (!inquiry->decided || inquiry->is_final) {
             continue;
         }
         if (inquiry->grace == HM_FAILURE_GRACE_UNUSED) {
@@ -794,58 +871,8 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
     return count;
 }
 
-static hm_ms marks_due(const struct hm_failure_decision *decision)
-{
-    return hm_min(decision->new_marks_at, decision->repeat_marks_at);
-}
-
-void hm_failure_decision_marks(struct hm_failure_decision *decision, hm_ms now,
-                               struct hm_failure_marks *out)
-{
-    HM_EACH(decision->closed, decision->closed_count, member) {
-        HM_APPEND(out->closed, out->closed_count) = *member;
-    }
-    decision->closed_count = 0;
-    if (now < marks_due(decision)) {
-        return;
-    }
-    bool repeats = now >= decision->repeat_marks_at;
-    bool has_grace = false;
-    HM_EACH(decision->inquiries, decision->count, inquiry) {
-        if (inquiry->grace != HM_FAILURE_GRACE_STARTED) {
-            continue;
-        }
-        has_grace = true;
-        if (inquiry->decided && (repeats || !inquiry->is_marked)) {
-            if (!inquiry->is_marked) {
-                HM_APPEND(out->begun, out->begun_count).id = inquiry->target.id;
-            }
-            inquiry->is_marked = true;
-            HM_APPEND(out->unresponsive, out->unresponsive_count).id = inquiry->target.id;
-        }
-    }
-    HM_EACH(decision->recovered, decision->recovered_count, member) {
-        HM_APPEND(out->recovered, out->recovered_count) = *member;
-    }
-    decision->recovered_count = 0;
-    decision->marked_at = now;
-    decision->new_marks_at = HM_NEVER;
-    if (!has_grace) {
-        decision->repeat_marks_at = HM_NEVER;
-    } else if (repeats || decision->repeat_marks_at == HM_NEVER) {
-        decision->repeat_marks_at = now + MARK_REPEAT_MS;
-    }
-}
-
-void hm_failure_marks_fini(struct hm_failure_marks *marks)
-{
-    hm_free(marks->unresponsive);
-    hm_free(marks->recovered);
-    hm_free(marks->begun);
-    hm_free(marks->closed);
-}
-
 hm_ms hm_failure_decision_deadline(const struct hm_failure_decision *decision)
 {
-    return hm_min(hm_min(removal_due(decision), marks_due(decision)), decision->tick_at);
+    hm_ms marks_at = hm_min(decision->new_marks_at, decision->repeat_marks_at);
+    return hm_min(hm_min(removal_due(decision), marks_at), decision->tick_at);
 }

@@ -13,6 +13,9 @@
  * clients avoid its instances, and the observers keep probing. A member that responds in time, such
  * as a virtual machine after a pause, is not removed.
  *
+ * In a mass failure, a roll call (roll_call.h) replaces the inquiries and their grace periods. It
+ * ends with one inquiry for each silent member, whose result the caller polls.
+ *
  * SEND: suspect. hm_failure_decision_gone returns the members to remove, and
  * hm_failure_decision_marks the members to mark. */
 #pragma once
@@ -39,6 +42,9 @@ struct hm_failure_decision_config {
      * family is unknown. If the callback is NULL or returns false, the observer's report needs no
      * confirmation from another family. */
     bool (*family)(void *context, const struct hm_id *id, struct hm_id *out);
+    /* Returns true if the member has not answered a roll call. Such a member is not queried, and
+     * gets no inquiry as an unresponsive observer. May be NULL. */
+    bool (*is_missing)(void *context, const struct hm_id *id);
 };
 
 /* An observer that was asked to probe, and its latest response. */
@@ -64,6 +70,8 @@ struct hm_failure_decision_inquiry {
     uint8_t vote_count;
     uint8_t rounds;    /* completed rounds of waiting for responses */
     uint8_t relayed;   /* number of suspicions forwarded to the observers */
+    uint8_t skipped;   /* observers that were not queried, because they are missing */
+    bool is_final;     /* opened by hm_failure_decision_open_final */
     bool controls;     /* the control nodes are also probing */
     bool probe_failed; /* an observer's probe of the target failed */
     bool disputed;     /* an observer found the target alive */
@@ -130,6 +138,27 @@ void hm_failure_decision_deny_grace(struct hm_failure_decision *decision, hm_ms 
                                     const struct hm_id *target);
 /* Closes the inquiry about a member that rejoined, left or was removed. */
 void hm_failure_decision_forget(struct hm_failure_decision *decision, const struct hm_id *target);
+
+/* Returns the number of undisputed inquiries that a roll call would replace: those whose target
+ * `may_call` accepts, and that have not reached a grace period or a removal. `may_call` gets the
+ * context of the configuration. */
+size_t hm_failure_decision_count_early(const struct hm_failure_decision *decision,
+                                       bool (*may_call)(void *context, const struct hm_id *id));
+/* Closes those inquiries, including the disputed ones. */
+void hm_failure_decision_close_early(struct hm_failure_decision *decision,
+                                     bool (*may_call)(void *context, const struct hm_id *id));
+/* Opens the inquiry about a member that has ignored a roll call throughout its grace period. The
+ * unanswered pings replace the report of a control node that a single family needs, but count
+ * toward no threshold. hm_failure_decision_gone never returns the member: the caller polls
+ * `decided` and hm_failure_decision_has_failed, and then calls hm_failure_decision_forget. */
+void hm_failure_decision_open_final(struct hm_failure_decision *decision, hm_ms now,
+                                    const struct hm_id *target, uint64_t incarnation);
+/* Returns the inquiry about a member, or NULL. The pointer is valid until the engine changes. */
+const struct hm_failure_decision_inquiry *
+hm_failure_decision_find(const struct hm_failure_decision *decision, const struct hm_id *target);
+/* Returns true if the result of hm_failure_decision_find shows that a final inquiry has ended
+ * without a removal: it has closed, an observer has found the member alive, or its time is up. */
+bool hm_failure_decision_has_failed(const struct hm_failure_decision_inquiry *inquiry);
 
 void hm_failure_decision_tick(struct hm_failure_decision *decision, hm_ms now);
 hm_ms hm_failure_decision_deadline(const struct hm_failure_decision *decision);

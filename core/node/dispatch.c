@@ -835,6 +835,7 @@ static void receive_frame(struct hm_node *node, hm_ms now, const struct frame *f
     }
     if (!frame->is_unbound && frame->cluster && frame->cluster == hm_generation_mark(node)) {
         hm_liveness_sweep_answered(node, &sender.peer.id);
+        hm_member_removal_note_contact(node, &sender.peer.id);
     }
     for (uint32_t count = 0; hm_reader_left(&in); count++) {
         struct hm_message message;

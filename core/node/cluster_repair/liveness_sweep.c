@@ -2,6 +2,7 @@
  * members can be declared failed. */
 #include "core/node/cluster_repair/cluster_repair.h"
 
+#include "core/gossip/roll_list.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/peers.h"
 
@@ -14,45 +15,40 @@
 #define ROUND_BACKOFF_MAX 16u  /* maximum interval, in units of ROUND_MS */
 
 struct hm_sweep_entry {
-    struct hm_id id;
     hm_ms grace_until; /* failure reports are ignored until then */
-    bool follows;      /* the member has responded in this generation, or was removed */
     bool is_alive;     /* the member has sent a message from the old generation */
 };
 
 /* A zeroed struct means that no sweep is in progress. */
 struct hm_liveness_sweep {
-    struct hm_sweep_entry *entries;
-    size_t count;
-    size_t missing; /* members that have not responded in this generation yet */
-    struct hm_index by_id;
-    uint64_t term;  /* term in which the last sweep started */
-    unsigned round; /* number of the current round, from 0 */
-    size_t next;    /* index of the next entry to ping in this round */
+    /* A member is missing until it responds in this generation, or is removed. */
+    struct hm_roll_list list;
+    struct hm_sweep_entry *entries; /* for each member of `list` */
+    uint64_t term;                  /* term in which the last sweep started */
+    unsigned round;                 /* number of the current round, from 0 */
     hm_ms next_at;
 };
 
+/* Returns the entry of a missing member, or NULL. */
 static struct hm_sweep_entry *find_entry(const struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_liveness_sweep *sweep = node->liveness_sweep;
-    uint32_t at = HM_INDEX_FIND(&sweep->by_id, hm_hash_id(0, id), slot,
-                                hm_id_equal(&sweep->entries[slot].id, id));
-    return at == HM_INDEX_END ? NULL : &sweep->entries[at];
+    uint32_t at = hm_roll_list_find(&sweep->list, id);
+    return at != HM_INDEX_END && sweep->list.members[at].is_missing ? &sweep->entries[at] : NULL;
 }
 
 static void end_sweep(struct hm_node *node)
 {
     struct hm_liveness_sweep *sweep = node->liveness_sweep;
     hm_free(sweep->entries);
-    hm_index_fini(&sweep->by_id);
+    hm_roll_list_fini(&sweep->list);
     *sweep = (struct hm_liveness_sweep){.term = sweep->term};
 }
 
-static void remove_entry(struct hm_node *node, struct hm_sweep_entry *entry)
+static void settle_member(struct hm_node *node, uint32_t at)
 {
-    node->liveness_sweep->missing -= !entry->follows;
-    entry->follows = true;
-    if (node->liveness_sweep->missing == 0) {
+    hm_roll_list_settle(&node->liveness_sweep->list, at);
+    if (node->liveness_sweep->list.missing == 0) {
         end_sweep(node);
     }
 }
@@ -70,13 +66,10 @@ static void begin_sweep(struct hm_node *node)
     for (size_t i = 0; i < members->count; i++) {
         const struct hm_id *id = &members->items[i]->id;
         if (!hm_id_equal(id, &node->id)) {
-            hm_index_add(&sweep->by_id, hm_hash_id(0, id), (uint32_t)sweep->count);
-            sweep->entries[sweep->count++] =
-                (struct hm_sweep_entry){.id = *id, .grace_until = grace_until};
+            sweep->entries[hm_roll_list_call(&sweep->list, id)].grace_until = grace_until;
         }
     }
-    sweep->missing = sweep->count;
-    if (sweep->missing == 0) {
+    if (sweep->list.missing == 0) {
         end_sweep(node);
     }
 }
@@ -84,11 +77,12 @@ static void begin_sweep(struct hm_node *node)
 /* Pings a member. Every live member responds, and the response contains its generation (see
  * handle_other_generation in dispatch.c). Also announces the new generation, because the reactions
  * to those responses are limited to a few hundred per second. */
-static void call_member(struct hm_node *node, struct hm_sweep_entry *entry)
+static void call_member(struct hm_node *node, uint32_t at)
 {
-    const struct hm_member *member = hm_members_find(&node->view->members, &entry->id);
+    const struct hm_id *id = &node->liveness_sweep->list.members[at].id;
+    const struct hm_member *member = hm_members_find(&node->view->members, id);
     if (!member) {
-        remove_entry(node, entry);
+        settle_member(node, at);
         return;
     }
     struct hm_peer peer = {member->id, member->addr};
@@ -100,20 +94,16 @@ static void call_member(struct hm_node *node, struct hm_sweep_entry *entry)
 static void ping_next_members(struct hm_node *node)
 {
     struct hm_liveness_sweep *sweep = node->liveness_sweep;
-    unsigned requested = 0;
     sweep->next_at = node->now + STEP_MS;
-    while (sweep->missing && sweep->next < sweep->count && requested < STEP_PINGS_MAX) {
-        struct hm_sweep_entry *entry = &sweep->entries[sweep->next++];
-        if (!entry->follows) {
-            call_member(node, entry);
-            requested++;
+    for (unsigned requested = 0; sweep->list.missing && requested < STEP_PINGS_MAX; requested++) {
+        uint32_t at = hm_roll_list_next(&sweep->list);
+        if (at == HM_INDEX_END) {
+            unsigned backoff_factor = sweep->round < 4 ? 1u << sweep->round : ROUND_BACKOFF_MAX;
+            sweep->round++;
+            sweep->next_at = node->now + (hm_ms)backoff_factor * ROUND_MS;
+            return;
         }
-    }
-    if (sweep->missing && sweep->next == sweep->count) {
-        unsigned backoff_factor = sweep->round < 4 ? 1u << sweep->round : ROUND_BACKOFF_MAX;
-        sweep->next = 0;
-        sweep->round++;
-        sweep->next_at = node->now + (hm_ms)backoff_factor * ROUND_MS;
+        call_member(node, at);
     }
 }
 
@@ -126,21 +116,21 @@ static void tick_roll(struct hm_node *node)
     if (settled && sweep->term != hm_raft_term(node->control.raft)) {
         begin_sweep(node);
     }
-    if (sweep->missing && node->now >= sweep->next_at) {
+    if (sweep->list.missing && node->now >= sweep->next_at) {
         ping_next_members(node);
     }
 }
 
 static hm_ms sweep_deadline(const struct hm_node *node)
 {
-    return node->liveness_sweep->missing ? node->liveness_sweep->next_at : HM_NEVER;
+    return node->liveness_sweep->list.missing ? node->liveness_sweep->next_at : HM_NEVER;
 }
 
 void hm_liveness_sweep_answered(struct hm_node *node, const struct hm_id *id)
 {
-    struct hm_sweep_entry *entry = find_entry(node, id);
-    if (entry) {
-        remove_entry(node, entry);
+    uint32_t at = hm_roll_list_find(&node->liveness_sweep->list, id);
+    if (at != HM_INDEX_END) {
+        settle_member(node, at);
     }
 }
 
@@ -167,7 +157,7 @@ static void end_grace_period(struct hm_node *node, const struct hm_addr *,
 bool hm_liveness_sweep_is_in_grace_period(const struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_sweep_entry *entry = find_entry(node, id);
-    return entry && !entry->follows && node->now < entry->grace_until;
+    return entry && node->now < entry->grace_until;
 }
 
 bool hm_liveness_sweep_has_verified_all(const struct hm_node *node)
@@ -179,9 +169,9 @@ bool hm_liveness_sweep_has_verified_all(const struct hm_node *node)
     if (node->generation && sweep->term != hm_raft_term(node->control.raft)) {
         return false; /* the sweep has not begun */
     }
-    return !HM_FIND(sweep->entries, sweep->count, entry,
-                    !entry->follows && !entry->is_alive &&
-                        hm_members_find(&node->view->members, &entry->id));
+    return !HM_FIND(sweep->list.members, sweep->list.count, member,
+                    member->is_missing && !sweep->entries[member - sweep->list.members].is_alive &&
+                        hm_members_find(&node->view->members, &member->id));
 }
 
 const struct hm_subsystem hm_subsystem_liveness_sweep = {

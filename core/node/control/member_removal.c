@@ -1,5 +1,6 @@
 /* Removes failed members: passes reports to the decision engine
- * (core/gossip/failure_decision.h), sends its marks, and proposes its decisions to the log. */
+ * (core/gossip/failure_decision.h) or to the roll call (core/gossip/roll_call.h), sends their
+ * marks, and proposes their decisions to the log. */
 #include "core/node/control/member_removal.h"
 
 #include "core/base/hash.h"
@@ -15,14 +16,16 @@
 
 #include <string.h>
 
-#define BATCH_MAX    1024u
-#define CONTROLS_MAX 8u /* control nodes that probe a member with few observers */
+#define BATCH_MAX    4096u /* the limit of `request_fail`, and of the removal brake */
+#define CONTROLS_MAX 8u    /* control nodes that probe a member with few observers */
 
 #define MARKS_MAX        64u /* capacity of the message `unresponsive` */
 #define LOGGED_NAMES_MAX 8u  /* names in one log line about marks */
 
 #define STOPS_MAX       4096u  /* further graceful stops are recorded as failures */
 #define STOP_REMOVAL_MS 60000u /* time for the removal after the grace period has ended */
+
+constexpr hm_ms COUNT_EVERY_MS = 20; /* counting visits every inquiry */
 
 #define RELEASE_EVERY_MS  500u
 #define RELEASE_AGAIN_MS  50u /* after a request, which may have released only one batch */
@@ -78,6 +81,41 @@ static bool find_family(void *context, const struct hm_id *id, struct hm_id *out
     return true;
 }
 
+static bool is_missing(void *context, const struct hm_id *id)
+{
+    const struct hm_node *node = context;
+    return hm_roll_call_is_missing(&node->member_removal->roll_call, id);
+}
+
+static void ping_member(void *context, const struct hm_peer *member)
+{
+    struct hm_node *node = context;
+    hm_swim_greet(&node->swim, node->now, member);
+}
+
+static void open_vote(void *context, const struct hm_id *id, uint64_t incarnation)
+{
+    struct hm_node *node = context;
+    hm_failure_decision_open_final(&node->member_removal->decision, node->now, id, incarnation);
+}
+
+static enum hm_roll_vote read_vote(void *context, const struct hm_id *id)
+{
+    const struct hm_node *node = context;
+    const struct hm_failure_decision_inquiry *inquiry =
+        hm_failure_decision_find(&node->member_removal->decision, id);
+    if (hm_failure_decision_has_failed(inquiry)) {
+        return HM_ROLL_VOTE_FAILED;
+    }
+    return inquiry->decided ? HM_ROLL_VOTE_GONE : HM_ROLL_VOTE_OPEN;
+}
+
+static void close_vote(void *context, const struct hm_id *id)
+{
+    struct hm_node *node = context;
+    hm_failure_decision_forget(&node->member_removal->decision, id);
+}
+
 static void start_failures(struct hm_node *node)
 {
     node->member_removal->started_at = node->now;
@@ -90,7 +128,18 @@ static void start_failures(struct hm_node *node)
                                              .observers = list_observers,
                                              .controls = list_control_nodes,
                                              .member = find_member,
-                                             .family = find_family});
+                                             .family = find_family,
+                                             .is_missing = is_missing});
+    hm_roll_call_init(&node->member_removal->roll_call,
+                      &(struct hm_roll_call_config){.self = node->id,
+                                                    .inquiries_min = HM_ROLL_CALL_INQUIRIES,
+                                                    .grace_ms = node->config.unresponsive_grace_ms,
+                                                    .context = node,
+                                                    .observers = list_observers,
+                                                    .ping = ping_member,
+                                                    .open_vote = open_vote,
+                                                    .vote_result = read_vote,
+                                                    .close_vote = close_vote});
 }
 
 /* Returns the report in an observer's message. A suspicion is also treated as a report. */
@@ -146,10 +195,18 @@ static bool is_of_stopping(const struct hm_node *node, const struct hm_report *r
 /* Returns true if the report predates the target's latest boot, from which this node has
  * received messages. That includes reports without an incarnation, from an observer that started
  * while the target was offline. The observer would repeat the report until its next probe, so it
- * is notified that the target is alive. */
+ * is notified that the target is alive.
+ *
+ * A cluster that is large enough for a roll call accepts reports without an incarnation, as it does
+ * for the many members that this node does not monitor. In a mass failure, they come from
+ * substitutes and are newer than this node's finding, and the notice would end a valid mark. */
 static bool is_of_former_start(struct hm_node *node, const struct hm_peer *from,
                                const struct hm_report *report)
 {
+    if (report->incarnation == 0 &&
+        node->view->members.count > node->member_removal->roll_call.config.inquiries_min) {
+        return false;
+    }
     uint64_t incarnation = hm_swim_incarnation(&node->swim, &report->target);
     bool is_outdated = report->gone && report->incarnation >> 32 < incarnation >> 32 &&
                        hm_swim_state(&node->swim, &report->target) == HM_SWIM_STATE_ALIVE;
@@ -178,7 +235,8 @@ static bool may_have_stopped(struct hm_node *node, const struct hm_report *repor
     struct hm_member_removal *failures = node->member_removal;
     hm_ms end = failures->started_at + node->config.restart_grace_ms;
     if (!report->gone || report->incarnation != 0 || node->now >= end ||
-        hm_failure_decision_was_seen(&failures->decision, &report->target)) {
+        hm_failure_decision_was_seen(&failures->decision, &report->target) ||
+        hm_roll_call_was_seen(&failures->roll_call, &report->target)) {
         return false;
     }
     const struct hm_member *known = hm_members_find(&node->view->members, &report->target);
@@ -246,6 +304,11 @@ void hm_member_removal_on_report(struct hm_node *node, const struct hm_sender *s
             &HM_MSG(alive, .target = report.target, .incarnation = report.incarnation));
     }
     forget_stop_before_restart(node, &report);
+    if (hm_members_find(&node->view->members, &sender->peer.id) &&
+        hm_roll_call_input(&node->member_removal->roll_call, node->now, &sender->peer.id,
+                           message)) {
+        return;
+    }
     hm_failure_decision_input(&node->member_removal->decision, node->now, &sender->peer, message);
     if (has_stopped(node, &report.target)) {
         hm_failure_decision_deny_grace(&node->member_removal->decision, node->now, &report.target);
@@ -258,7 +321,13 @@ static void note_refusal(struct hm_node *node, const struct hm_addr *,
 {
     if (member) {
         hm_failure_decision_deny_grace(&node->member_removal->decision, node->now, &member->id);
+        hm_roll_call_deny_grace(&node->member_removal->roll_call, &member->id);
     }
+}
+
+void hm_member_removal_note_contact(struct hm_node *node, const struct hm_id *id)
+{
+    hm_roll_call_answered(&node->member_removal->roll_call, node->now, id);
 }
 
 void hm_member_removal_note_stop(struct hm_node *node, const struct hm_member_stops *stop)
@@ -318,28 +387,79 @@ static void propose_removals(struct hm_node *node)
     if (!hm_node_is_leader(node) || node->now < hm_failure_decision_deadline(decision)) {
         return;
     }
-    struct hm_node_ref gone[BATCH_MAX];
+    HM_AUTO_FREE struct hm_node_ref *gone = hm_alloc(decision->count, sizeof *gone);
     uint32_t count = (uint32_t)hm_failure_decision_gone(decision, node->now, gone);
     if (count > 0) {
         hm_member_removal_propose(node, gone, count);
     }
 }
 
+/* Proposes all removals of the roll call in one turn. The window of the removal brake is in log
+ * time, so proposals that are spread out would count as separate failures. */
+static void propose_roll_call_removals(struct hm_node *node)
+{
+    HM_AUTO_FREE struct hm_node_ref *gone = nullptr;
+    size_t count = hm_roll_call_gone(&node->member_removal->roll_call, node->now, &gone);
+    for (size_t done = 0; done < count; done += BATCH_MAX) {
+        hm_member_removal_propose(node, gone + done, (uint32_t)hm_min(count - done, BATCH_MAX));
+    }
+}
+
+/* Returns true if a roll call may take over the member. A member that has announced a stop does not
+ * answer, but has its own grace period. */
+static bool may_call(void *context, const struct hm_id *id)
+{
+    const struct hm_node *node = context;
+    return !hm_roll_call_is_exempt(&node->member_removal->roll_call, node->now, id) &&
+           hm_swim_state(&node->swim, id) != HM_SWIM_STATE_STOPPING && !has_stopped(node, id);
+}
+
+/* Starts or renews the roll call if there are too many inquiries. */
+static void consider_roll_call(struct hm_node *node)
+{
+    struct hm_member_removal *removal = node->member_removal;
+    struct hm_roll_call *roll = &removal->roll_call;
+    if (!hm_roll_call_is_due(roll, node->now, removal->decision.count) ||
+        node->now < removal->count_at) {
+        return;
+    }
+    removal->count_at = node->now + COUNT_EVERY_MS;
+    size_t inquiries = hm_failure_decision_count_early(&removal->decision, may_call);
+    if (!hm_roll_call_is_due(roll, node->now, inquiries)) {
+        return;
+    }
+    const struct hm_members *members = &node->view->members;
+    hm_io_queue_log(node, HM_LOG_WARN, "roll call started", "suspects=%zu members=%zu", inquiries,
+                    members->count);
+    hm_failure_decision_close_early(&removal->decision, may_call);
+    for (size_t i = 0; i < members->count; i++) {
+        const struct hm_member *member = members->items[i];
+        if (!hm_failure_decision_find(&removal->decision, &member->id) &&
+            may_call(node, &member->id)) {
+            hm_roll_call_add(roll, node->now, &(struct hm_peer){member->id, member->addr});
+        }
+    }
+}
+
 /* Sends a message directly to every node that has a catalog. Nobody relays marks, so a plain
- * member cannot hide the instances of other members. */
+ * member cannot hide the instances of other members. A roll call uses streams, because hints fill
+ * the receivers' buffers for datagrams during a mass failure. */
 static void send_to_catalogs(struct hm_node *node, const struct hm_message *message)
 {
     const struct hm_members *members = &node->view->members;
     size_t count = members->state_rings.count;
     HM_AUTO_FREE uint32_t *numbers = hm_alloc(count, sizeof *numbers);
-    HM_LOCAL(hm_buf, bytes);
-    hm_message_encode(&bytes, message);
+    bool uses_streams = hm_roll_call_is_active(&node->member_removal->roll_call);
     count =
         hm_rings_neighbors(&members->state_rings, 0, &(struct hm_id){{0}}, true, numbers, count);
     HM_EACH(numbers, count, number) {
         const struct hm_member *member = hm_members_at(members, *number);
-        hm_io_queue_send_bytes(node, &(struct hm_peer){member->id, member->addr},
-                               hm_buf_view(&bytes));
+        const struct hm_peer peer = {member->id, member->addr};
+        if (uses_streams) {
+            hm_io_queue_send_stream(node, &peer, message);
+        } else {
+            hm_io_queue_send(node, &peer, message);
+        }
     }
 }
 
@@ -387,9 +507,31 @@ static void send_marks(struct hm_node *node)
     log_mark_list(node, "marked as unresponsive", marks.begun, marks.begun_count);
 }
 
+static void pump_roll_call(struct hm_node *node)
+{
+    struct hm_roll_call *roll = &node->member_removal->roll_call;
+    struct hm_effect effect;
+    consider_roll_call(node);
+    if (!hm_roll_call_is_active(roll)) {
+        return;
+    }
+    HM_LOCAL(hm_roll_marks, marks);
+    propose_roll_call_removals(node);
+    hm_roll_call_marks(roll, node->now, &marks);
+    send_mark_list(node, marks.recovered, marks.recovered_count, false);
+    send_mark_list(node, marks.unresponsive, marks.unresponsive_count, true);
+    log_mark_list(node, "unresponsive mark ended", marks.recovered, marks.recovered_count);
+    log_mark_list(node, "marked as unresponsive", marks.begun, marks.begun_count);
+    while (hm_io_queue_send_effects(node, &roll->outbox, &effect)) {
+    }
+}
+
 static void pump_failures(struct hm_node *node)
 {
     struct hm_effect effect;
+    if (hm_node_is_leader(node)) {
+        pump_roll_call(node);
+    }
     propose_removals(node);
     send_marks(node);
     while (hm_io_queue_send_effects(node, &node->member_removal->decision.outbox, &effect)) {
@@ -449,27 +591,32 @@ static void release_braked_hosts(struct hm_node *node)
 static void tick_failures(struct hm_node *node)
 {
     hm_failure_decision_tick(&node->member_removal->decision, node->now);
+    hm_roll_call_tick(&node->member_removal->roll_call, node->now);
     release_braked_hosts(node);
 }
 
 static hm_ms failures_deadline(const struct hm_node *node)
 {
-    return hm_failure_decision_deadline(&node->member_removal->decision);
+    return hm_min(hm_failure_decision_deadline(&node->member_removal->decision),
+                  hm_roll_call_deadline(&node->member_removal->roll_call));
 }
 
 static void free_failures(struct hm_node *node)
 {
     hm_failure_decision_fini(&node->member_removal->decision);
+    hm_roll_call_clear(&node->member_removal->roll_call);
     hm_free(node->member_removal->stops);
 }
 
 void hm_member_removal_forget_member(struct hm_node *node, const struct hm_id *id)
 {
+    hm_roll_call_forget(&node->member_removal->roll_call, node->now, id);
     hm_failure_decision_forget(&node->member_removal->decision, id);
 }
 
 void hm_member_removal_clear_reports(struct hm_node *node)
 {
+    hm_roll_call_clear(&node->member_removal->roll_call);
     hm_failure_decision_clear(&node->member_removal->decision);
 }
 

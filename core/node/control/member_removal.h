@@ -24,6 +24,10 @@ uint64_t hm_member_removal_mark_of(uint64_t joined, const struct hm_addr *probed
  * before it restarts, the event is `member_stopped` instead of `member_failed`. */
 void hm_member_removal_note_stop(struct hm_node *node, const struct hm_member_stops *stop);
 
+/* Records a sign that a member has not failed: an authenticated frame, or the announcement of a
+ * stop. A roll call then leaves the member to the ordinary rules. */
+void hm_member_removal_note_contact(struct hm_node *node, const struct hm_id *id);
+
 /* Discards the failure reports about the member `id`. */
 void hm_member_removal_forget_member(struct hm_node *node, const struct hm_id *id);
 /* Discards all failure reports, because this node is no longer the leader. */

@@ -1,6 +1,7 @@
 /* The private state of the subsystem `member_removal`. */
 #pragma once
 
+#include "core/gossip/roll_call.h"
 #include "core/node/control/member_removal.h"
 
 /* A graceful stop that a member has announced. The failure detector discards that knowledge when
@@ -13,6 +14,8 @@ struct hm_announced_stop {
 
 struct hm_member_removal {
     struct hm_failure_decision decision; /* the decision engine; used only on the leader */
+    struct hm_roll_call roll_call;       /* replaces its inquiries in a mass failure */
+    hm_ms count_at;                      /* when to count those inquiries next */
     hm_ms started_at;                    /* when this process started */
     /* When to check next whether the removal brake has expired for a host. */
     hm_ms release_at;

@@ -2,6 +2,7 @@
  * results are reported to the leader, which removes failed members (member_removal.c). */
 #include "core/node/member/membership.h"
 
+#include "core/gossip/roll_call.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/control/join_requests.h"
@@ -19,7 +20,16 @@
 #define RELAYED_GRACE_MAX_S \
     30u /* maximum grace period from an unsigned or third-party announcement */
 
+/* A suspicion that this node has sent to the consumers. */
+struct sent_hint {
+    struct hm_id target;
+    uint64_t incarnation;
+    hm_ms again_at; /* the same hint is not sent before this time */
+};
+
 struct hm_membership {
+    struct sent_hint *hints;
+    size_t hint_count;
     hm_ms hint_at; /* when to repeat the suspicion hints to consumers */
     /* The control node that last asked this node to probe a member. */
     struct hm_peer inquirer;
@@ -122,12 +132,41 @@ static void answer_inquiry(struct hm_node *node, const struct hm_id *target)
     hm_io_queue_send(node, &node->membership->inquirer, &message);
 }
 
+static void forget_hint(struct hm_node *node, const struct hm_id *target)
+{
+    struct hm_membership *own = node->membership;
+    HM_FILTER(own->hints, own->hint_count, hint,
+              node->now < hint->again_at && !hm_id_equal(&hint->target, target));
+}
+
+/* Returns true if the consumers already have this node's hint about this failure. Every stage of a
+ * failure and every query of the leader causes a hint, which overloads the consumers in a mass
+ * failure. In a small cluster, the repetitions are cheap, and replace lost datagrams. */
+static bool is_hint_redundant(const struct hm_node *node, const struct hm_id *target,
+                              uint64_t incarnation)
+{
+    const struct hm_membership *own = node->membership;
+    return node->view->total > HM_ROLL_CALL_INQUIRIES &&
+           HM_FIND(own->hints, own->hint_count, hint,
+                   hm_id_equal(&hint->target, target) && hint->incarnation == incarnation &&
+                       node->now < hint->again_at);
+}
+
 /* A broken link between this node and the target says nothing about the links of the consumers, so
  * that suspicion applies only to this node's own catalog. */
 static void send_hint(struct hm_node *node, const struct hm_id *target, uint64_t incarnation,
                       bool suspected)
 {
+    if (suspected && is_hint_redundant(node, target, incarnation)) {
+        return;
+    }
     bool is_local = suspected && hm_swim_has_broken_link(&node->swim, target);
+    bool may_stay_local = is_local || node->now < node->swim.stalled_until;
+    forget_hint(node, target);
+    if (suspected && !may_stay_local) {
+        HM_APPEND(node->membership->hints, node->membership->hint_count) = (struct sent_hint){
+            .target = *target, .incarnation = incarnation, .again_at = node->now + HM_HINT_MS / 2};
+    }
     struct hm_message message = HM_MSG(hint, .target = *target, .incarnation = incarnation,
                                        .suspected = suspected, .onward = is_local ? 0 : UINT32_MAX);
     hm_suspicion_hints_on_hint(
@@ -170,6 +209,7 @@ static void repeat_reports(struct hm_node *node)
             /* Repeat the hint, because the failure cannot be committed without a quorum. */
             if (hints) {
                 hm_swim_probe_through_helpers(&node->swim, node->now, &subjects[i].id);
+                forget_hint(node, &subjects[i].id); /* it may expire before the next repetition */
                 send_hint(node, &subjects[i].id, hm_swim_incarnation(&node->swim, &subjects[i].id),
                           true);
             }
@@ -401,6 +441,7 @@ void hm_membership_on_stopping(struct hm_node *node, const struct hm_sender *sen
                         hm_swim_grace(&node->swim, node->now, &target.id) <= RELAYED_GRACE_MAX_S);
     bool is_passed_on = message->kind == HM_MSG_member_stops && is_from_control;
     if (node->control.raft) {
+        hm_member_removal_note_contact(node, &target.id);
         hm_swim_monitor_temporarily(&node->swim, node->now, &target);
     }
     enum hm_status status = hm_swim_input(
@@ -450,6 +491,7 @@ static hm_ms swim_deadline(const struct hm_node *node)
 static void free_swim(struct hm_node *node)
 {
     hm_swim_fini(&node->swim);
+    hm_free(node->membership->hints);
 }
 
 static void probe_member(struct hm_node *node, const struct hm_addr *,

@@ -197,6 +197,84 @@ TEST(test_control_nodes_are_queried_until_they_confirm_one_family, begin, end)
     assert_int_equal(gone(world), 1);
 }
 
+static bool is_missing_except_two_voters(void *, const struct hm_id *id)
+{
+    return number_of(id) != 1 && number_of(id) != 2;
+}
+
+static bool is_not_thirty(void *, const struct hm_id *id)
+{
+    return number_of(id) != 30;
+}
+
+static const struct hm_failure_decision_inquiry *inquiry_about(struct world *world, size_t target)
+{
+    const struct hm_peer peer = peer_of(target);
+    return hm_failure_decision_find(&world->verdict, &peer.id);
+}
+
+static void open_final(struct world *world, size_t target)
+{
+    const struct hm_peer peer = peer_of(target);
+    hm_failure_decision_open_final(&world->verdict, world->now, &peer.id, 1);
+    record_probe_requests(world);
+}
+
+TEST(test_a_final_inquiry_needs_six_reports_but_no_control_node, begin, end)
+{
+    struct world *world = *test_state;
+    world->verdict.config.family = find_shared_family;
+    open_final(world, 20);
+    for (size_t i = 12; i < 18; i++) {
+        assert_false(inquiry_about(world, 20)->decided);
+        report(world, i, 20, true);
+    }
+    assert_true(inquiry_about(world, 20)->decided);
+    assert_int_equal(world->requested[20][2], 0);
+    pass(world, 300);
+    assert_int_equal(gone(world), 0); /* the roll call proposes the removal */
+    assert_false(hm_failure_decision_has_failed(inquiry_about(world, 20)));
+    report(world, 19, 20, false);
+    assert_true(hm_failure_decision_has_failed(inquiry_about(world, 20)));
+}
+
+TEST(test_missing_observers_are_not_queried_but_count_as_requested, begin, end)
+{
+    struct world *world = *test_state;
+    world->verdict.config.is_missing = is_missing_except_two_voters;
+    open_final(world, 20);
+    assert_int_equal(world->requested[20][19], 0);
+    assert_int_equal(world->requested[20][1], 1);
+    for (int second = 0; second < 6; second++) {
+        report(world, 1, 20, true);
+        report(world, 2, 20, true);
+        pass(world, 1000);
+        assert_false(inquiry_about(world, 20)->decided);
+    }
+    assert_true(hm_failure_decision_has_failed(inquiry_about(world, 20)));
+    assert_int_equal(world->verdict.count, 1); /* missing observers get no inquiry */
+}
+
+TEST(test_a_roll_call_replaces_only_early_inquiries, begin, end)
+{
+    struct world *world = *test_state;
+    world->verdict.config.grace_ms = 8000;
+    for (size_t i = 12; i < 18; i++) {
+        report(world, i, 20, true);
+    }
+    assert_int_equal(gone(world), 0); /* starts the grace period */
+    open_final(world, 21);
+    report_failed_probe(world, 29, 30);
+    report_failed_probe(world, 29, 31);
+    report_failed_probe(world, 29, 32);
+    report(world, 28, 32, false);
+    assert_int_equal(hm_failure_decision_count_early(&world->verdict, is_not_thirty), 1);
+    hm_failure_decision_close_early(&world->verdict, is_not_thirty);
+    assert_int_equal(world->verdict.count, 3);
+    assert_null(inquiry_about(world, 31));
+    assert_null(inquiry_about(world, 32));
+}
+
 TEST(test_a_refuted_inquiry_expires_quickly, begin, end)
 {
     struct world *world = *test_state;
