@@ -1,6 +1,7 @@
 /* The cluster and the schedule of a run with an attacker. */
 #include "tests/sim/byzantine.h"
 
+#include "core/node/control/member_removal_internal.h"
 #include "core/node/control/proposals.h"
 #include "tests/node_inside.h"
 
@@ -168,7 +169,18 @@ static void attack(void *, uint64_t, struct hm_bytes)
     sim_after(world, sim_between(world, 0, FRAME_GAP_MS), attack, NULL, 0);
 }
 
-static void start_attack(void *, uint64_t, struct hm_bytes)
+/* One attacker cannot open the inquiries that start a roll call, as the hosts of a shared token can
+ * (roll_calls.c). With these settings, a single false report is enough. */
+static void ease_roll_calls(void)
+{
+    HM_EACH(cluster.nodes, cluster.control_count, control) {
+        if (control->runs) {
+            control->node->member_removal->roll_call.config.inquiries_min = 1;
+        }
+    }
+}
+
+static void start_attack(void *, uint64_t eases_roll_calls, struct hm_bytes)
 {
     struct cluster_node *machine = attacker.machine;
     uint8_t seed[HM_KEY_BYTES];
@@ -183,6 +195,9 @@ static void start_attack(void *, uint64_t, struct hm_bytes)
     cluster.net.twice_permille = attacker.kind == ATTACKER_OUTSIDER ? 100 : 0;
     machine->gone = true; /* a new start would give the machine a new token */
     attacker.has_started = true;
+    if (eases_roll_calls) {
+        ease_roll_calls();
+    }
     sim_after(&cluster.world, 0, attack, NULL, 0);
 }
 
@@ -234,7 +249,7 @@ static bool run_attack(uint64_t seed, bool is_restricted, bool loud, struct sim_
     }
 
     sim_after(world, ATTACK_START_MS - REPEAT_MS, write_canary, NULL, 0);
-    sim_after(world, ATTACK_START_MS, start_attack, NULL, 0);
+    sim_after(world, ATTACK_START_MS, start_attack, NULL, seed % 5 == 0);
     sim_after(world, sim_between(world, ATTACK_START_MS, ATTACK_END_MS - 1000), start_late_node,
               NULL, 0);
     if (attacker.kind >= ATTACKER_HOST) {

@@ -226,6 +226,9 @@ static void check_catalog(struct attacker *attacker, struct cluster_node *node,
             !hm_catalog_host(catalog, &honest->id)) {
             VIOLATION(node, guarantee, "the services of %s were removed", honest->config.name.text);
         }
+        if (attacker->kind != ATTACKER_OUTSIDER && hm_catalog_is_marked(catalog, &honest->id)) {
+            VIOLATION(node, guarantee, "%s is marked as unresponsive", honest->config.name.text);
+        }
     }
 }
 

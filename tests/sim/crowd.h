@@ -141,6 +141,10 @@ struct crowd {
     uint64_t latency_us; /* one way */
     uint64_t jitter_us;  /* the most that a datagram takes longer */
     uint32_t loss_permille;
+    /* Returns the additional loss of a link, in permille. A stream is affected only by 1000, which
+     * breaks the link. May be NULL, and may change at any time. */
+    uint32_t (*link_loss)(const struct crowd_node *from, const struct crowd_node *to,
+                          bool is_stream);
     struct crowd_costs costs;
     uint32_t slowdown; /* multiplies the cost of each turn, as a slower CPU would */
     bool measures_cpu; /* if true, a run cannot be repeated exactly */

@@ -149,6 +149,17 @@ static uint64_t latency_of(const struct crowd_link *link)
     return link->from->crowd->latency_us;
 }
 
+static uint32_t loss_of(const struct crowd_link *link, bool is_stream)
+{
+    const struct crowd *crowd = link->from->crowd;
+    return crowd->link_loss ? crowd->link_loss(link->from, link->to, is_stream) : 0;
+}
+
+static bool is_cut(const struct crowd_link *link)
+{
+    return loss_of(link, true) == 1000;
+}
+
 static void set_timer(struct crowd_link *link, uint64_t delay_us, sim_fire *fire)
 {
     sim_after(world_of(link), delay_us, fire, link, link->generation);
@@ -256,7 +267,7 @@ static void receive_syn(void *context, uint64_t generation, struct hm_bytes)
     if (!is_current(link, generation)) {
         return;
     }
-    if (link->to->has_firewall || (!link->to->runs && link->to->silent)) {
+    if (link->to->has_firewall || is_cut(link) || (!link->to->runs && link->to->silent)) {
         set_timer(link, SYN_AGAIN_US, receive_syn);
     } else if (link->to->runs) { /* the receiver has work to do when the preamble arrives */
         struct crowd_input *input = crowd_input_new(CROWD_ACCEPT, link->from, (struct hm_bytes){0});
@@ -357,7 +368,7 @@ static bool may_receive(const struct crowd_link *link, const struct crowd_input 
 static void receive_stale_segment(void *context, uint64_t generation, struct hm_bytes)
 {
     struct crowd_link *link = context;
-    if (is_current(link, generation) && (link->to->runs || !link->to->silent)) {
+    if (is_current(link, generation) && !is_cut(link) && (link->to->runs || !link->to->silent)) {
         set_timer(link, latency_of(link), close_reset);
     }
 }
@@ -377,7 +388,7 @@ static void send_message(struct crowd_link *link, struct crowd_input *input)
     struct crowd_node *node = link->from;
     const struct crowd_costs *costs = &node->crowd->costs;
     link->used_at = world_of(link)->now;
-    if (link->state == OPEN && link->to_starts != link->to->starts) {
+    if (link->state == OPEN && (link->to_starts != link->to->starts || is_cut(link))) {
         break_link(link);
     } else if (link->state == CLOSED) {
         connect_link(link, departure_us(node, 0));
@@ -404,7 +415,8 @@ static void send_datagram(struct crowd_link *link, struct crowd_input *input)
     crowd_charge(node, crowd->costs.datagram_ns);
     bool can_open = !input->is_brief || !link->to->runs ||
                     (link->full_starts == starts && link->full_mark == input->number);
-    if (sim_chance(&crowd->world, crowd->loss_permille) || link->to->has_firewall || !can_open) {
+    uint32_t loss_permille = hm_max(crowd->loss_permille, loss_of(link, false));
+    if (sim_chance(&crowd->world, loss_permille) || link->to->has_firewall || !can_open) {
         hm_free(input);
         return;
     }

@@ -4,6 +4,7 @@
 #include "tests/sim/mass_recovery.h"
 #include "tests/sim/members.h"
 #include "tests/sim/replicated_log.h"
+#include "tests/sim/roll_calls.h"
 #include "tests/sim/run.h"
 
 #include <stdio.h>
@@ -181,5 +182,7 @@ const struct sim_kind sim_core_kinds[] = {
      "a log whose participants are closed and reopened"},
     {"members", sim_members, "events committed", "membership alone"},
     {"crowd", sim_crowd, "nodes", "many nodes recover from the loss of the control plane"},
+    {"rollcall", sim_roll_call, "nodes", "a mass failure, and a fault that misleads the leader"},
+    {"rollcall_large", sim_roll_call_large, "nodes", "the same with hundreds of hosts"},
     {0},
 };

@@ -7,9 +7,9 @@
 
 #include "core/node/catalog/catalog.h"
 #include "tests/node_inside.h"
-#include "tests/publish_config.h"
 #include "tests/sim/backup_restore.h"
 #include "tests/sim/crowd.h"
+#include "tests/sim/crowd_roles.h"
 
 #include <stdio.h>
 
@@ -24,37 +24,12 @@
 
 /* ---- roles ---- */
 
-static enum hm_status publish_web(struct hm_module_ctx *ctx, struct hm_buf *error)
-{
-    (void)error;
-    struct hm_service web = {.name = hm_name_of("web"), .port = 8080, .weight = 1};
-    hm_module_publish_config(ctx, &(struct hm_host_config){.services = &web, .services_count = 1});
-    return HM_OK;
-}
-
-static const char *const performs_control[] = {"control", NULL};
-static const char *const performs_dns[] = {"dns", NULL};
-static const char *const performs_host[] = {"host", NULL};
-
-static const struct hm_module roles[] = {
-    {.abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "control", .roles = performs_control},
-    {.abi = HM_MODULE_ABI,
-     .kind = HM_MODULE_ROLE,
-     .name = "dns",
-     .roles = performs_dns,
-     .tracked_roles = performs_dns,
-     .feeds = HM_FEEDS_STATE},
-    {.abi = HM_MODULE_ABI,
-     .kind = HM_MODULE_ROLE,
-     .name = "host",
-     .roles = performs_host,
-     .tracked_roles = performs_dns,
-     .start = publish_web},
-};
+static const struct hm_module *const roles[] = {&crowd_control_role, &crowd_dns_role,
+                                                &crowd_host_role};
 
 static void configure(struct crowd_node *node, bool old)
 {
-    crowd_add_role(node, &roles[node->slot < CONTROLS ? 0 : node->slot < FIRST_HOST ? 1 : 2], NULL);
+    crowd_add_role(node, roles[node->slot < CONTROLS ? 0 : node->slot < FIRST_HOST ? 1 : 2], NULL);
     node->config.removal_brake_ms = 1;
     node->config.feature = old ? HM_FEATURE_LEVEL : HM_FEATURE_LEVEL + 1;
 }

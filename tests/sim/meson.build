@@ -1,6 +1,6 @@
 sim_sources = files('byzantine.c', 'byzantine_check.c', 'byzantine_forge.c', 'byzantine_names.c',
   'mass_failures.c', 'log_backups.c', 'log_check.c', 'log_clients.c', 'cluster.c',
-  'cluster_check.c', 'crowd.c', 'crowd_net.c', 'mass_recovery.c', 'disk.c', 'faults.c', 'replicated_log.c', 'kinds.c', 'lite_hosts.c', 'lite_hosts_check.c', 'main.c',
+  'cluster_check.c', 'crowd.c', 'crowd_net.c', 'crowd_roles.c', 'mass_recovery.c', 'roll_calls.c', 'disk.c', 'faults.c', 'replicated_log.c', 'kinds.c', 'lite_hosts.c', 'lite_hosts_check.c', 'main.c',
   'members.c', 'net.c', 'operator.c', 'backup_restore.c', 'scale.c', 'scale_check.c', 'scale_events.c',
   'scenario.c', 'scenario_cluster.c', 'scenario_returns.c', 'signature_cache.c', 'suites.c', 'bugs.c', 'world.c', 'log_client.c', '../../core/programs/lite/lease.c',
   '../../core/io/transport/handshake_budget.c')
@@ -27,7 +27,7 @@ foreach kind, seeds : {'log': ['200', '2000', '20000'], 'members': ['30', '500',
     'lost': ['2', '15', '300'], 'lite': ['3', '20', '400'],
     'brake': ['3', '20', '400'], 'crowd': ['1', '6', '100'], 'bootstrap': ['6', '40', '2000'],
     'byzantine': ['5', '70', '2000'], 'restricted': ['2', '20', '1000'],
-    'closed': ['30', '800', '10000']} + module_seeds
+    'rollcall': ['13', '117', '2000'], 'closed': ['30', '800', '10000']} + module_seeds
   quick = seeds[0].to_int()
   integration = (seeds[1].to_int() - quick) / 4
   is_slow = kind == 'crowd' # one seed has up to 1,000 nodes
@@ -51,6 +51,9 @@ foreach name : ['figure_8', 'unpersisted', 'longer_log', 'full_disk', 'rollback'
     'first_keepalive_replayed', 'votes_redirected']
   test('sim_' + name, sim, args: ['--scenario', name], suite: 'sim')
 endforeach
+test('sim_rollcall_large', sim, args: ['rollcall_large', '--seeds', '13'], suite: 'full_simulations', timeout: 480)
+test('sim_rollcall_large_long', sim, args: ['rollcall_large', '--seeds', '130', '--from', '14'], suite: 'long_simulations',
+  timeout: 3600)
 # The attacker tries to rename itself to NAME-nginx before `revoke NAME`.
 test('sim_renamed_before_revocation', sim, args: ['byzantine', '357'], suite: 'sim')
 foreach row : module_runs
