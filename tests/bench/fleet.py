@@ -24,22 +24,24 @@ import tempfile
 import fleet_plot
 from demo import Failed
 from figures import EXIT_FAULT, TURN_GOAL_MS, Figures
-from fleet_processes import BATCH_HOSTS, measure_cluster, measure_exported_catalog
+from fleet_processes import BATCH_HOSTS, BUSY_PERCENT_MAX, measure_cluster, measure_exported_catalog
 from fleet_simulation import SCENARIOS, simulate
-from fleet_systems import SMALL_INSTANCES, Consul, Hivemind
+from fleet_systems import SMALL_INSTANCES, CheckedHivemind, Consul
 from paths import BUILD
 from processes import busy_percent
 
 PARTS = ["simulated", "memory", "real"]
 BASE_SIZE = 100  # the growth of a cost is relative to this size
+SIZE_MAX = 16000  # a cluster admits 16,384 machines, which include the servers
 CONSUL_HOSTS_MAX, CONSUL_AGENT_MIB = 200, 60
 GROUPS = {"leader": "the leader", "dns": "a DNS server", "nginx": "nginx"}
 FAULTS = {"removals": "healthy nodes removed", "elections": "further elections",
           "regressions": "answers that went back in time", "timeouts": "timeouts and failed commands",
           "failed_requests": "failed requests"}
 REAL_GOALS = {"large_leader_ms": 10, "large_follower_ms": 10, "large_nginx_ms": 10, "join_leader_ms": 10,
-              "latency_p99_ms": 100, "gone_s": 5, "host_mib": 2}
+              "join_host_ms": 1, "latency_p99_ms": 50, "busy_percent": BUSY_PERCENT_MAX, "gone_s": 5, "host_mib": 2}
 NO_CHECKS = "The services have no health checks, and nginx has `sites off`."
+REAL_SETTING = "nginx has `sites off`. Only the real hosts of Hivemind have health checks: the default port check."
 MEMORY_SETTING = "For the memory figures, the control nodes have `unresponsive_grace: 10m`, and no host is connected."
 
 MODEL = """
@@ -63,7 +65,8 @@ The simulation omits:
 
 REAL = """
 The real processes share {processors} CPUs, which were {busy:.0f}% busy before the run, so their times are upper bounds. Hosts
-start in batches, run at a low priority, and have no health checks. A machine that loses power is a process that
+start in batches, and run in the class SCHED_IDLE. The rate of changes is the highest tenth of --rate at which the CPUs
+stay below {limit}% load. A machine that loses power is a process that
 gets SIGSTOP; its backends keep responding, so its failure causes no failed request. The latency is that of 20 services
 with one instance each, and includes the polling. One change is timed at a time, so a stall yields only one sample."""
 
@@ -79,8 +82,9 @@ def parse_list(choices):
 
 def parse_sizes(text):
     sizes = sorted({int(word) for word in text.split(",")})
-    if any(size % SMALL_INSTANCES or size < 2 * SMALL_INSTANCES for size in sizes):
-        raise argparse.ArgumentTypeError(f"a size must be a multiple of {SMALL_INSTANCES}, from {2 * SMALL_INSTANCES}")
+    if any(size % SMALL_INSTANCES or not 2 * SMALL_INSTANCES <= size <= SIZE_MAX for size in sizes):
+        raise argparse.ArgumentTypeError(
+            f"a size must be a multiple of {SMALL_INSTANCES}, from {2 * SMALL_INSTANCES} to {SIZE_MAX}")
     return sizes
 
 
@@ -159,13 +163,14 @@ def measure(options, results):
                 results["memory"][size] = {"memory": measure_exported_catalog(pathlib.Path(exported), size)}
                 print_progress(f"the catalog of {size} hosts", results["memory"][size]["memory"])
     for size in options.real_sizes if "real" in options.parts else []:
-        results["real"][size] = run_processes(options, size, Hivemind, "Hivemind")
+        results["real"][size] = run_processes(options, size, CheckedHivemind, "Hivemind")
+        rate = results["real"][size].get("steady", {}).get("changes_per_s", options.rate)
         results["model"][size] = run_simulation(options, size, results["real"][size], "--control-dns", "--dns", 0,
-                                                "--nginx", 1)
+                                                "--nginx", 1, "--rate", max(1, round(rate)))
     if options.consul:
         size = consul_size(options)
         if size not in results["real"]:
-            results["real"][size] = run_processes(options, size, Hivemind, "Hivemind")
+            results["real"][size] = run_processes(options, size, CheckedHivemind, "Hivemind")
         results["consul"][size] = run_processes(options, size, functools.partial(Consul, program=options.consul), "Consul")
 
 
@@ -219,11 +224,16 @@ def goals_table(results):
             table.add(f"longest turn of an event loop during {name}", longest_turn_ms(simulated[scenario]), "ms", TURN_GOAL_MS)
     table.add("longest turn of an event loop in any scenario",
               max(longest_turn_ms(simulated[scenario]) for scenario in SCENARIOS if scenario in simulated), "ms")
-    for scenario, name, goal in ("rack", "a rack", 5), ("third", "a third of the machines", 15):
+    for scenario, name, goal in ("rack", "a rack", 5), ("third", "a third of the machines", 5):
         add(scenario, "gone_s", f"{name} loses power: clients leave the instances that have healthy siblings", "s", goal)
         add(scenario, "removed_s", f"  {scenario}: removed, or retained by the removal brake", "s")
         add(scenario, "failed_hosts", f"  {scenario}: failed hosts", "")
         add(scenario, "braked_hosts", f"  {scenario}: hosts that the removal brake retains", "")
+        add(scenario, "unbraked_hosts", f"  {scenario}: hosts that the removal brake should retain, but does not", "", 0)
+        add(scenario, "lapsed_marks", f"  {scenario}: hosts whose mark lapses before their removal", "", 0)
+        add(scenario, "elections", f"  {scenario}: elections", "", 0)
+        add(scenario, "removals", f"  {scenario}: healthy nodes removed", "", 0)
+        add(scenario, "turn_control_ms", f"  {scenario}: longest turn of a control node", "ms")
         add(scenario, "released_s", f"  {scenario}: all are out of DNS and nginx", "s")
     add("start", "served_s", "all machines start within 10 s: all are served", "s", 60)
     add("outage", "elected_s", "the control plane returns after 60 s: a leader is elected", "s")
@@ -253,6 +263,7 @@ def comparison_table(own, other, peer):
             if group != "host" or operation in ("idle", "join")]
     rows += [("start", "served_s", "all hosts are served", "s"),
              ("steady", "changes_per_s", "changes per second that the benchmark achieved", ""),
+             ("steady", "busy_percent", "load of the CPUs at that rate", "%"),
              ("steady", "latency_p50_ms", "a change reaches the last server, p50", "ms"),
              ("steady", "latency_p99_ms", "a change reaches the last server, p99", "ms"),
              ("steady", "latency_max_ms", "a change reaches the last server, max", "ms"),
@@ -263,7 +274,7 @@ def comparison_table(own, other, peer):
              ("steady", "nginx_mib", "private memory of nginx's node", "MiB"),
              ("steady", "host_mib", "private memory of a host, max", "MiB"),
              ("steady", "disk_mib", "data directory of a control node", "MiB")]
-    table = Figures(NO_CHECKS)
+    table = Figures(REAL_SETTING)
     for scenario, figure, name, unit in rows:
         if figure in own.get(scenario, {}):
             value = other[scenario].get(figure)
@@ -302,7 +313,7 @@ def print_method(results, options, busy):
                           if name != "scenario")
         print(MODEL.format(costs=costs, rate=options.rate))
     if results["real"]:
-        print(REAL.format(processors=os.cpu_count(), busy=busy))
+        print(REAL.format(processors=os.cpu_count(), busy=busy, limit=BUSY_PERCENT_MAX))
 
 
 def write_files(results, tables, options):

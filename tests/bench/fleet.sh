@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # fleet.sh [--parts P,..] [--sizes N,..] [--real-sizes N,..] [--scenarios S,..] [--consul PROGRAM] [--json FILE]
-# [--plot FILE]: measures clusters of up to 10,000 machines against their goals; see fleet.py.
+# [--plot FILE]: measures clusters of up to 16,000 machines against their goals; see fleet.py.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # The real processes need port 53 and their own addresses. The namespaces (which require root) also ensure that all

@@ -19,7 +19,7 @@ from demo import Failed, until
 from figures import percentile
 from fleet_systems import NGINX_ADDRESS, PROBES, SERVICES, SPARE_HOSTS, Catalog, Hivemind
 from polling_clients import SRV, race
-from processes import cpu_seconds, limit_cpu, memory_kib
+from processes import busy_percent, cpu_seconds, limit_cpu, memory_kib
 
 BATCH_HOSTS = 25  # hosts that start together; more would saturate the machine
 STEADY_S = 30
@@ -27,6 +27,8 @@ WATCH_S = 5
 TIMEOUT_S = 120
 REQUESTS_PER_S = 100
 RACK_HOSTS = 40
+BUSY_PERCENT_MAX = 70  # on a busier machine, the figures show how long processes wait for a core
+RATE_STEPS = 10
 
 
 class Resolver:
@@ -226,13 +228,31 @@ class Measurement:
         time.sleep(15)  # a node returns the memory of its startup after 10 s
         return {"served_s": served_s}
 
-    def run_steady(self):
-        nginx, latencies, began = self.system.nginx_pid and self.open_nginx(), [], time.monotonic()
-        with self.load():
-            while time.monotonic() - began < STEADY_S:
+    def time_probes(self, duration_s):
+        """Returns the latencies of the probes under the load, and the utilization of the machine in percent."""
+        nginx, latencies, end = self.system.nginx_pid and self.open_nginx(), [], time.monotonic() + duration_s
+
+        def probe():
+            while time.monotonic() < end:
                 latencies.append(self.time_probe(len(latencies) % PROBES, nginx))
                 time.sleep(0.05)
-        figures = {"changes_per_s": self.counts["changes"] / (time.monotonic() - began),
+        with self.load():
+            return latencies, busy_percent(probe)
+
+    def limit_rate(self):
+        """Raises the rate in steps up to the requested rate, and stops before the machine gets too busy."""
+        rates = [self.changes_per_s * step / RATE_STEPS for step in range(1, RATE_STEPS + 1)]
+        for safe, rate in zip([rates[0], *rates], rates):
+            self.changes_per_s = rate
+            if self.time_probes(3)[1] > BUSY_PERCENT_MAX - 5:  # a margin for the noise of so short a trial
+                self.changes_per_s = safe
+                break
+        self.counts["changes"] = 0
+
+    def run_steady(self):
+        began = time.monotonic()
+        latencies, busy = self.time_probes(STEADY_S)
+        figures = {"changes_per_s": self.counts["changes"] / (time.monotonic() - began), "busy_percent": busy,
                    "latency_p50_ms": percentile(latencies, 50), "latency_p99_ms": percentile(latencies, 99),
                    "latency_max_ms": max(latencies)}
         if isinstance(self.system, Hivemind):
@@ -297,6 +317,8 @@ def measure_cluster(create_system, hosts, options, progress):
         scenarios = {"start": lambda: measurement.run_start(options.start_group), "costs": measurement.measure_costs,
                      "steady": measurement.run_steady, "rack": measurement.run_rack}
         for name, scenario in scenarios.items():
+            if name == "steady" and {"steady", "rack"} & set(options.scenarios):
+                measurement.limit_rate()
             if name == "start" or name in options.scenarios:
                 results[name] = {"scenario": name} | measurement.run_scenario(scenario)
                 progress(results[name])

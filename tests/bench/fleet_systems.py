@@ -1,7 +1,8 @@
 """Clusters of real processes on loopback for `bench fleet`: Hivemind and Consul, with the same interface and catalog.
 
-Hosts run at a low priority, because real hosts do not take CPU time from the servers. They store their files on
-tmpfs, because they do not share a disk. The servers store their files on the disk of the build directory."""
+Hosts run in the scheduling class SCHED_IDLE, because real hosts do not take CPU time from the servers. With `nice`, a
+thousand runnable hosts would outweigh a server 100 to 1. Hosts store their files on tmpfs, because they do not share a
+disk. The servers store their files on the disk of the build directory."""
 
 import collections
 import contextlib
@@ -25,7 +26,7 @@ PROBES = 20  # the first hosts also have one service each whose changes are time
 SERVERS = ["127.79.0.1", "127.79.0.2", "127.79.0.3"]
 FIRST_PORT, VERSIONS = 10000, 200
 NGINX_ADDRESS = "127.78.0.1"
-LOW_PRIORITY = ["nice", "-n", "10"]
+LOW_PRIORITY = ["chrt", "--idle", "0"]
 
 
 class Catalog:
@@ -110,7 +111,7 @@ NGINX_SITE = """    upstream {0} {{ hivemind service={0}; }}
 """
 
 BACKEND = """user root; daemon off; pid {directory}/backend.pid; error_log stderr;
-events {{ worker_connections 4096; }}
+events {{ worker_connections 8192; }}
 http {{ access_log off; server {{ listen {first}-{last}; return 200 $server_port; }} }}
 """
 
@@ -120,6 +121,7 @@ class Hivemind(System):
 
     name, zone, dns_port = "hivemind", "corp.internal", 53
     SERVER_NAMES = ["control0", "control1", "control2"]
+    check, backend_ports = ", check: {none: true}", VERSIONS
 
     def __init__(self, stack, catalog, addresses=SERVERS):
         super().__init__(stack, catalog)
@@ -159,7 +161,7 @@ class Hivemind(System):
         until("three voters", lambda: self.status("control0").get("control.voters") == "3")
         self.start_nginx(NGINX_ADDRESS)
         (self.memory / "backend.conf").write_text(
-            BACKEND.format(directory=self.memory, first=FIRST_PORT, last=FIRST_PORT + VERSIONS - 1))
+            BACKEND.format(directory=self.memory, first=FIRST_PORT, last=FIRST_PORT + self.backend_ports - 1))
         self.spawn("nginx-backend", ["/usr/sbin/nginx", "-c", self.memory / "backend.conf"])
 
     def start_nginx(self, address):
@@ -173,7 +175,7 @@ class Hivemind(System):
             ["pgrep", "-P", str(master.pid), "-f", "hivemind node"], capture_output=True, check=False).stdout)[0])
 
     def write_host_config(self, host):
-        services = "".join(f"  - {{name: {service}, port: {port}, check: {{none: true}}}}\n"
+        services = "".join(f"  - {{name: {service}, port: {port}{self.check}}}\n"
                            for service, port in self.catalog.instances(host))
         self.write_config(f"host{host}", host_address(host), "host",
                           f"token_file: {self.memory}/host.token\nservices:\n{services}")
@@ -218,6 +220,12 @@ class Hivemind(System):
             services = json.load(response)["services"] if response.status == 200 else []
         return {service["name"]: {endpoint["host"]: int(endpoint["address"].rpartition(":")[2])
                                   for endpoint in service["endpoints"] if state in (None, endpoint["state"])} for service in services}
+
+
+class CheckedHivemind(Hivemind):
+    """The same with the default port check, so the backend listens on the ports of all instances."""
+
+    check, backend_ports = "", SERVICES * VERSIONS
 
 
 class Consul(System):

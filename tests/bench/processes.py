@@ -48,14 +48,14 @@ def cpu_seconds(pids, thread=None):
     return spent / 1e9
 
 
-def busy_percent():
-    """Returns the utilization of all CPUs during one second."""
+def busy_percent(action=lambda: time.sleep(1)):
+    """Returns the utilization of all CPUs during an action; by default, during one second."""
     def sample():
         with open("/proc/stat", encoding="ascii") as file:
             ticks = [int(word) for word in file.readline().split()[1:9]]
         return sum(ticks), ticks[3] + ticks[4]
     (all_before, idle_before) = sample()
-    time.sleep(1)
+    action()
     (all_after, idle_after) = sample()
     return 100 * (1 - (idle_after - idle_before) / max(1, all_after - all_before))
 

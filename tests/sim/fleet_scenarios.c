@@ -569,13 +569,61 @@ static bool are_all_failed_hosts(const struct crowd_node *server,
     return !HM_FIND(failed_hosts, failed_count, host, !holds(server, *host));
 }
 
+/* For each failed host, whether each server has had its mark, and whether a mark has lapsed. */
+static bool *was_marked; /* indexed by position in `failed_hosts` * fleet.first_host + slot */
+static bool *has_lapsed;
+
+/* Notes the hosts whose mark a server has lost, although the host is still a member there. */
+static void watch_marks(void)
+{
+    HM_EACH(fleet.crowd.nodes, fleet.first_host, server) {
+        for (size_t i = 0; server->runs && i < failed_count; i++) {
+            bool *had_mark = &was_marked[i * fleet.first_host + server->slot];
+            uint32_t host = failed_hosts[i];
+            if (fleet_views_is_marked(server, host)) {
+                *had_mark = true;
+            } else if (*had_mark) {
+                const struct hm_members *members = &hm_node_view(server->node)->members;
+                has_lapsed[i] |=
+                    hm_members_find(members, &fleet_host(host)->id) && !is_braked(server, host);
+                *had_mark = false;
+            }
+        }
+    }
+}
+
+/* Counts the failed hosts that the leader's removal brake does not hold, although one of their
+ * services has lost more than half of its instances. */
+static size_t count_unbraked_hosts(const struct crowd_node *leader)
+{
+    HM_AUTO_FREE int32_t *lead = hm_alloc(fleet.service_count, sizeof *lead); /* failed - healthy */
+    for (uint32_t instance = 0; instance < fleet.instance_count; instance++) {
+        lead[fleet.service_of[instance]] -= fleet_is_healthy(fleet_host(instance / FLEET_SERVICES));
+    }
+    HM_EACH(failed_hosts, failed_count, host) {
+        HM_EACH(&fleet.service_of[*host * FLEET_SERVICES], FLEET_SERVICES, service) {
+            lead[*service]++;
+        }
+    }
+    size_t count = 0;
+    HM_EACH(failed_hosts, failed_count, host) {
+        const uint32_t *services = &fleet.service_of[*host * FLEET_SERVICES];
+        if (!is_braked(leader, *host) && HM_FIND(services, FLEET_SERVICES, one, lead[*one] > 0)) {
+            count++;
+        }
+    }
+    return count;
+}
+
 static bool are_failed_hosts_avoided(void)
 {
+    watch_marks();
     return ALL_SERVERS(node, are_all_failed_hosts(node, is_avoided));
 }
 
 static bool are_failed_hosts_removed(void)
 {
+    watch_marks();
     return ALL_SERVERS(node, are_all_failed_hosts(node, is_removed));
 }
 
@@ -600,6 +648,8 @@ static void fail_hosts(size_t count)
         }
     }
     uint64_t began = fleet.crowd.world.now;
+    was_marked = hm_alloc(failed_count * fleet.first_host, sizeof *was_marked);
+    has_lapsed = hm_alloc(failed_count, sizeof *has_lapsed);
     report("gone_s", "", run_until(are_failed_hosts_avoided, "clients avoid the failed hosts"));
     (void)run_until(are_failed_hosts_removed, "failed hosts are removed");
     report("removed_s", "", seconds_since(began));
@@ -607,6 +657,8 @@ static void fail_hosts(size_t count)
     report("failed_hosts", "", (double)failed_count);
     report("braked_hosts", "",
            (double)HM_SUM(failed_hosts, failed_count, host, is_braked(leader, *host)));
+    report("unbraked_hosts", "", (double)count_unbraked_hosts(leader));
+    report("lapsed_marks", "", (double)HM_SUM(has_lapsed, failed_count, one, *one));
     (void)run_until(are_failed_hosts_gone, "the removal brake has released the failed hosts");
     report("released_s", "", seconds_since(began));
     run_for(WATCH_MS);
@@ -614,6 +666,8 @@ static void fail_hosts(size_t count)
 
 static void forget_failed_hosts(void)
 {
+    hm_free(was_marked);
+    hm_free(has_lapsed);
     hm_free(failed_hosts);
     failed_hosts = NULL;
     failed_count = 0;

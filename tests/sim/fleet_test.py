@@ -25,6 +25,7 @@ class Fleet(unittest.TestCase):
         self.assertEqual(code, 0)
         for scenario, figure, goal in ("start", "served_s", 60), ("rack", "gone_s", 5), ("third", "gone_s", 15), ("rack", "removed_s", 15):
             self.assertTrue(0 < results[scenario][figure] <= goal, (scenario, results[scenario]))
+        self.assertEqual((results["third"]["lapsed_marks"], results["third"]["unbraked_hosts"]), (0, 0))
 
     def test_the_messages_of_servers_do_not_grow_with_the_cluster(self):
         small, large = (simulate(hosts, "start", "costs")[1]["costs"] for hosts in (40, 120))
