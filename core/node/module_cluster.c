@@ -6,6 +6,7 @@
 #include "core/node/modules.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/node_struct.h"
+#include "core/private_api/availability_calls.h"
 #include "core/private_api/log_state_calls.h"
 #include "core/state/sites/allowed_vhosts.h"
 
@@ -139,6 +140,17 @@ uint64_t hm_module_state_as_of(const struct hm_module_ctx *ctx)
 const struct hm_name *hm_module_next_service(const struct hm_module_ctx *ctx, size_t *cursor)
 {
     return ctx->node->catalog ? hm_catalog_next_service(ctx->node->catalog, cursor) : NULL;
+}
+
+void hm_module_announced_instances(const struct hm_module_ctx *ctx, const struct hm_name *service,
+                                   const struct hm_name *host, hm_module_instance_visitor *each,
+                                   void *context)
+{
+    struct hm_module_listener listener = {each, context};
+    if (ctx->node->catalog) {
+        hm_catalog_announced_instances(ctx->node->catalog, service, host, hm_module_hosts_notify,
+                                       &listener);
+    }
 }
 
 void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *service,

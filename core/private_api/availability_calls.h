@@ -3,6 +3,7 @@
 #pragma once
 
 #include <hivemind/availability.h>
+#include <hivemind/committed.h>
 
 struct hm_service;
 struct hm_service_availability;
@@ -13,6 +14,10 @@ struct hm_split;
 bool hm_module_has_verified_members(const struct hm_module_ctx *ctx);
 /* Returns true if the leader has marked the member with this lower-case name as unresponsive. */
 bool hm_module_is_unresponsive(const struct hm_module_ctx *ctx, struct hm_bytes member);
+/* Like hm_module_instances, but only for the hosts with exactly this name. */
+void hm_module_announced_instances(const struct hm_module_ctx *ctx, const struct hm_name *service,
+                                   const struct hm_name *host, hm_module_instance_visitor *each,
+                                   void *context);
 /* Fills the empty `out` with the instances and the granted sites of a service, as if `split` were
  * its split (core/service/availability.h). The caller frees `out`. */
 void hm_module_evaluate_split(const struct hm_module_ctx *ctx, const struct hm_name *service,

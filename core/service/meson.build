@@ -1,6 +1,7 @@
 service_sources = files(
   'availability.c',
   'availability_text.c',
+  'changed_hosts.c',
   'check_failure.c',
   'connection_counts.c',
   'dropped_settings.c',

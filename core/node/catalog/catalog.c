@@ -132,13 +132,16 @@ static bool has_role(const struct hm_label *roles, size_t count, const struct hm
 }
 
 /* Sends one change note for each role in `roles` that is not in `others`. */
-static void notify_roles(struct hm_catalog *catalog, const struct hm_label *roles, size_t count,
-                         const struct hm_label *others, size_t other_count)
+static void notify_roles(struct hm_catalog *catalog, struct hm_id member,
+                         const struct hm_label *roles, size_t count, const struct hm_label *others,
+                         size_t other_count)
 {
     for (size_t i = 0; i < count; i++) {
         if (!has_role(others, other_count, &roles[i].name)) {
-            notify_change(catalog, &(struct hm_change_note){.kind = HM_CHANGE_MEMBERS,
-                                                            .name = roles[i].name});
+            notify_change(catalog,
+                          &(struct hm_change_note){.kind = HM_CHANGE_MEMBERS,
+                                                   .name = roles[i].name,
+                                                   .key = {member.bytes, sizeof member.bytes}});
         }
     }
 }
@@ -166,8 +169,9 @@ static void update_member(struct hm_catalog *catalog, struct hm_catalog_entry *e
     if (moved && entry->host.config) {
         notify_differences(catalog, &before, &entry->host, true);
     }
-    notify_roles(catalog, old_roles, old_count, entry->roles, moved ? 0 : entry->role_count);
-    notify_roles(catalog, entry->roles, entry->role_count, old_roles, old_count);
+    notify_roles(catalog, entry->host.id, old_roles, old_count, entry->roles,
+                 moved ? 0 : entry->role_count);
+    notify_roles(catalog, entry->host.id, entry->roles, entry->role_count, old_roles, old_count);
     hm_free(old_roles);
 }
 
@@ -176,9 +180,10 @@ static void drop_host(struct hm_catalog *catalog, struct hm_catalog_entry *entry
     serve_host(catalog, entry, NULL);
     struct hm_label *roles = entry->roles;
     size_t role_count = entry->role_count;
+    const struct hm_id id = entry->host.id;
     entry->roles = NULL;
     hm_host_table_remove(&catalog->entries, entry);
-    notify_roles(catalog, roles, role_count, NULL, 0);
+    notify_roles(catalog, id, roles, role_count, NULL, 0);
     hm_free(roles);
 }
 
@@ -213,10 +218,10 @@ static void notify_liveness(struct hm_catalog *catalog, struct hm_catalog_entry 
     }
     hm_host_table_reindex(&catalog->entries, entry, before);
     if (host->config && !catalog->is_reloading) {
-        hm_config_changes_report_services(host->config, catalog->changed, catalog->context);
+        hm_config_changes_report_services(host, catalog->changed, catalog->context);
     }
     if (has_mark_changed) {
-        notify_roles(catalog, entry->roles, entry->role_count, NULL, 0);
+        notify_roles(catalog, host->id, entry->roles, entry->role_count, NULL, 0);
     }
 }
 
@@ -812,6 +817,14 @@ void hm_catalog_instances(const struct hm_catalog *catalog, const struct hm_name
                           hm_catalog_visit_instance *each, void *context)
 {
     hm_host_table_instances(&catalog->entries, service, catalog->own, each, context);
+}
+
+void hm_catalog_announced_instances(const struct hm_catalog *catalog, const struct hm_name *service,
+                                    const struct hm_name *host, hm_catalog_visit_instance *each,
+                                    void *context)
+{
+    hm_host_table_announced_instances(&catalog->entries, service, host, catalog->own, each,
+                                      context);
 }
 
 void hm_catalog_host_instances(const struct hm_catalog *catalog, const struct hm_name *name,

@@ -44,7 +44,11 @@ typedef void hm_change_function(void *context, const struct hm_change_note *note
  * a narrower scope than `own`, such as 127.0.0.1 or 169.254.169.254, would reach the wrong
  * machine and are omitted. If `own` is NULL, no address is omitted. `view` and `own` must
  * outlive the catalog. `changed` is called after each change, but not before this function
- * returns. The pointers in a note are valid only during that call. */
+ * returns. The pointers in a note are valid only during that call.
+ *
+ * Two kinds of notes have a `key` that is not part of the public API. For HM_CHANGE_SERVICE, it is
+ * the name of the host whose instances have changed, or empty if that host was renamed. For
+ * HM_CHANGE_MEMBERS, it is the member's id. */
 struct hm_catalog *hm_catalog_new(const struct hm_view *view, const struct hm_addr *own,
                                   hm_change_function *changed, void *context);
 void hm_catalog_free(struct hm_catalog *catalog);
@@ -149,6 +153,11 @@ bool hm_catalog_next_absent_service(const struct hm_catalog *catalog, size_t *cu
  * instances. */
 void hm_catalog_instances(const struct hm_catalog *catalog, const struct hm_name *service,
                           hm_catalog_visit_instance *each, void *context);
+/* Like hm_catalog_instances(), but only for the hosts with exactly this name. The removal brake can
+ * retain a failed host beside its successor. */
+void hm_catalog_announced_instances(const struct hm_catalog *catalog, const struct hm_name *service,
+                                    const struct hm_name *host, hm_catalog_visit_instance *each,
+                                    void *context);
 /* Like hm_catalog_instances(), for the instances of the host that hm_catalog_host_named()
  * returns, in the order of its config. */
 void hm_catalog_host_instances(const struct hm_catalog *catalog, const struct hm_name *name,

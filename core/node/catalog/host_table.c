@@ -3,6 +3,8 @@
 #include "core/base/hash.h"
 #include "core/node/catalog/instances.h"
 
+#include <string.h>
+
 #define PREFETCH_STEP    4u /* items between two stages of prefetch_items() */
 #define CACHE_LINE_BYTES 64u
 
@@ -135,6 +137,23 @@ void hm_host_table_instances(const struct hm_catalog_entries *entries,
         prefetch_items(offer, i);
         hm_catalog_instances_of(offer->items[i].host, service_of(&offer->items[i]), own, each,
                                 context);
+    }
+}
+
+void hm_host_table_announced_instances(const struct hm_catalog_entries *entries,
+                                       const struct hm_name *service, const struct hm_name *host,
+                                       const struct hm_addr *own, hm_catalog_visit_instance *each,
+                                       void *context)
+{
+    const struct hm_indexed_service *offer =
+        hm_service_index_find(&entries->service_index, service);
+    if (!offer) {
+        return;
+    }
+    const struct hm_indexed_instance *items = offer->items;
+    size_t i = HM_SEARCH(offer->count, at, strcmp(items[at].host->name.text, host->text) < 0);
+    for (; i < offer->count && hm_name_equal(&items[i].host->name, host); i++) {
+        hm_catalog_instances_of(items[i].host, service_of(&items[i]), own, each, context);
     }
 }
 

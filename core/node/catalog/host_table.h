@@ -65,6 +65,11 @@ void hm_host_table_reindex(struct hm_catalog_entries *entries, struct hm_catalog
 void hm_host_table_instances(const struct hm_catalog_entries *entries,
                              const struct hm_name *service, const struct hm_addr *own,
                              hm_catalog_visit_instance *each, void *context);
+/* Likewise, but only for the hosts with exactly this name. */
+void hm_host_table_announced_instances(const struct hm_catalog_entries *entries,
+                                       const struct hm_name *service, const struct hm_name *host,
+                                       const struct hm_addr *own, hm_catalog_visit_instance *each,
+                                       void *context);
 /* Calls `each` for every instance of the host with this name. */
 void hm_host_table_instances_of(const struct hm_catalog_entries *entries,
                                 const struct hm_name *host, const struct hm_addr *own,

@@ -98,7 +98,7 @@ static void report_vhosts(struct vhosts *vhosts, hm_change_function *changed, vo
 }
 
 static void report_services(const struct sorted_services *before,
-                            const struct sorted_services *after, bool all,
+                            const struct sorted_services *after, bool all, struct hm_bytes host,
                             hm_change_function *changed, void *context)
 {
     struct vhosts vhosts = {0};
@@ -121,8 +121,8 @@ static void report_services(const struct sorted_services *before,
         }
         if (!same) {
             const struct hm_service *one = gone ? before->items[b] : after->items[a];
-            changed(context,
-                    &(struct hm_change_note){.kind = HM_CHANGE_SERVICE, .name = one->name});
+            changed(context, &(struct hm_change_note){
+                                 .kind = HM_CHANGE_SERVICE, .name = one->name, .key = host});
             collect_vhosts(&vhosts, before, b, gone);
             collect_vhosts(&vhosts, after, a, come);
         }
@@ -146,7 +146,8 @@ void hm_config_changes_report(const struct hm_catalog_host *before,
                  !after->config || !same_host(before->config, after->config);
     struct sorted_services sorted_before = sort_services(before->config);
     struct sorted_services sorted_after = sort_services(after->config);
-    report_services(&sorted_before, &sorted_after, all || moved, changed, context);
+    const struct hm_bytes host = renamed ? (struct hm_bytes){} : hm_name_bytes(&after->name);
+    report_services(&sorted_before, &sorted_after, all || moved, host, changed, context);
     hm_free(sorted_before.items);
     hm_free(sorted_after.items);
     if (before->config) {
@@ -157,11 +158,11 @@ void hm_config_changes_report(const struct hm_catalog_host *before,
     }
 }
 
-void hm_config_changes_report_services(const struct hm_host_config *config,
+void hm_config_changes_report_services(const struct hm_catalog_host *host,
                                        hm_change_function *changed, void *context)
 {
     struct sorted_services none = {0};
-    struct sorted_services sorted = sort_services(config);
-    report_services(&none, &sorted, true, changed, context);
+    struct sorted_services sorted = sort_services(host->config);
+    report_services(&none, &sorted, true, hm_name_bytes(&host->name), changed, context);
     hm_free(sorted.items);
 }

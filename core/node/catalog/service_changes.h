@@ -9,7 +9,7 @@
 void hm_config_changes_report(const struct hm_catalog_host *before,
                               const struct hm_catalog_host *after, bool all,
                               hm_change_function *changed, void *context);
-/* Calls `changed` for every service in a config and for their virtual hosts. Used when the
+/* Calls `changed` for every service of a host and for their virtual hosts. Used when the
  * priority of the host's instances has changed. */
-void hm_config_changes_report_services(const struct hm_host_config *config,
+void hm_config_changes_report_services(const struct hm_catalog_host *host,
                                        hm_change_function *changed, void *context);

@@ -310,6 +310,13 @@ const struct hm_name *hm_module_next_service(const struct hm_module_ctx *ctx, si
     return catalog.has_host && (*cursor)++ == 0 ? &catalog.service.name : NULL;
 }
 
+/* No service of this node is large enough for a splice. */
+void hm_module_announced_instances(const struct hm_module_ctx *, const struct hm_name *,
+                                   const struct hm_name *, hm_module_instance_visitor *, void *)
+{
+    HM_ASSERT(false);
+}
+
 void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *service,
                          void (*each)(void *context, const struct hm_module_instance *instance),
                          void *context)

@@ -26,7 +26,7 @@ static void note(void *context, const struct hm_change_note *note)
     if (note->name.size) {
         hm_buf_printf(&fixture->notes, ":%s", note->name.text);
     }
-    if (note->key.size) {
+    if (note->key.size && note->kind != HM_CHANGE_SERVICE && note->kind != HM_CHANGE_MEMBERS) {
         hm_buf_printf(&fixture->notes, ":%.*s", (int)note->key.size, (const char *)note->key.data);
     }
 }
