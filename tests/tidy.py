@@ -13,9 +13,9 @@ from tidy_layers import (ABI, ADAPTERS, CORE, DNS, DNS_ADAPTER, DNS_BELOW, DNS_P
                          LINKED_COMMANDS, MODULE_FOLDER, NGINX_API, NGINX_HTTP, NODE, OUTPUT, PLUGIN_HOST, PROGRAMS)
 
 # Only what implements the installed headers, or what every node needs, may raise this limit. A command belongs in modules/.
-CORE_LINES_MAX = 108100
+CORE_LINES_MAX = 108240
 # Only what every DNS server needs may raise this limit. An optional feature belongs in modules/dns/.
-DNS_SERVER_LINES_MAX = 29550
+DNS_SERVER_LINES_MAX = 30690
 ADAPTER_README_LINES_MAX = 60
 NGINX_TOP_FILES_MAX = 10
 

@@ -2,6 +2,7 @@
  * the server answers queries. */
 #include "dns_processor/adapter/catalog_sync.h"
 
+#include "core/private_api/availability_calls.h"
 #include "core/service/traffic_split.h"
 #include "core/wire/node_conditions.h"
 #include "dns_processor/adapter/cluster_view.h"
@@ -104,6 +105,12 @@ static void queue_all_names(struct hm_dns *dns)
     dns->serial = hm_dns_cluster_serial(dns->ctx);
 }
 
+static void collect_announced(void *context, const struct hm_name *service,
+                              const struct hm_name *host, struct hm_dns_targets *out)
+{
+    hm_module_announced_instances(context, service, host, hm_dns_collect_instance, out);
+}
+
 static bool has_answers(const struct hm_dns *dns)
 {
     return dns->complete || dns->catalog_sync->stale;
@@ -204,6 +211,7 @@ static void rebuild_map(struct hm_dns *dns)
     dns->synthesis.max_ttl = follow->stale ? HM_DNS_STALE_TTL_S : 0;
     HM_DNS_CALL_SUBSYSTEMS(configure_zones, dns, configs)
     hm_dns_synthesis_begin(&dns->synthesis, configs, dns->zones.count);
+    hm_dns_splices_enable(dns->synthesis.build, collect_announced);
     struct hm_dns_map *map = dns->synthesis.build->map;
     hm_dns_map_number_zones(map, &dns->zone_numbers);
     hm_dns_map_hand_over(map);
@@ -340,6 +348,7 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
     } else if (note->kind == HM_CHANGE_VHOST) {
         index_vhost(dns, note->key);
     } else if (note->kind == HM_CHANGE_SERVICE) {
+        hm_dns_splices_note_change(dns->synthesis.build, &note->name, note->key);
         queue_failover_names(dns, &note->name);
     } else if (note->kind == HM_CHANGE_MEMBERS && hm_name_is(&note->name, HM_NGINX_ROLE)) {
         update_proxies(dns);

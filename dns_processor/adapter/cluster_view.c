@@ -57,6 +57,7 @@ void hm_dns_collect_instance(void *context, const struct hm_module_instance *ins
             .tags = instance->tags,
             .tag_count = instance->tag_count,
             .service = instance->service,
+            .announced_by = instance->host,
         });
 }
 

@@ -6,6 +6,10 @@
 #include <string.h>
 #include <time.h>
 
+/* The memory of a large node has a power of two as its size, and is reused for the next such node.
+ * Page faults would otherwise take most of the time of a splice (service_splice.h). */
+enum { SPARE_BITS_MIN = 17, SPARE_SIZES = 7, SPARES_PER_SIZE = 4 };
+
 struct signed_image {
     struct rcu_head rcu;
     struct hm_dns_image *image;
@@ -38,6 +42,7 @@ struct hm_dns_map {
     const void *writer;
     /* Largest number of labels of any name so far; longer names cannot exist. */
     unsigned labels_max;
+    void *spares[SPARE_SIZES][SPARES_PER_SIZE]; /* RCU callbacks fill the free slots */
     struct rcu_head rcu;
 };
 
@@ -276,6 +281,30 @@ static const uint8_t *copy_bytes(uint8_t **at, const void *data, size_t size)
     return copy;
 }
 
+/* Returns the row of `spares` for a node of this size; SPARE_SIZES or more: there is none. */
+static unsigned find_spare_row(size_t size)
+{
+    const unsigned bits = 64U - (unsigned)__builtin_clzll(size - 1);
+    return bits < SPARE_BITS_MIN ? SPARE_SIZES : bits - SPARE_BITS_MIN;
+}
+
+/* Clears only the node and its `set_count` sets. */
+static struct hm_dns_node *allocate_node(struct hm_dns_map *map, size_t size, size_t set_count)
+{
+    const unsigned row = find_spare_row(size);
+    if (row >= SPARE_SIZES) {
+        return hm_alloc(1, size);
+    }
+    void *memory = nullptr;
+    for (size_t i = 0; i < SPARES_PER_SIZE && !memory; i++) {
+        memory = __atomic_exchange_n(&map->spares[row][i], nullptr, __ATOMIC_ACQUIRE);
+    }
+    if (!memory) {
+        memory = hm_resize(nullptr, 1, (size_t)1 << (SPARE_BITS_MIN + row));
+    }
+    return memset(memory, 0, sizeof(struct hm_dns_node) + set_count * sizeof(struct hm_dns_rrset));
+}
+
 /* Creates a node in one allocation: the node, its sets, their (aligned) tables, its name, which
  * every look-up reads, and then the records. */
 static struct hm_dns_node *node_new(struct hm_dns_zone *zone, struct hm_bytes name,
@@ -286,7 +315,7 @@ static struct hm_dns_node *node_new(struct hm_dns_zone *zone, struct hm_bytes na
         HM_ASSERT(sets[i].count > 0);
         size += set_table_bytes(&sets[i]) + sets[i].wire.size + sets[i].extra.size;
     }
-    struct hm_dns_node *node = hm_alloc(1, size);
+    struct hm_dns_node *node = allocate_node(zone->map, size, count);
     node->zone = zone;
     node->name_size = (uint8_t)name.size;
     HM_ASSERT(count <= UINT8_MAX);
@@ -317,9 +346,23 @@ static struct hm_dns_node *node_new(struct hm_dns_zone *zone, struct hm_bytes na
     return node;
 }
 
+/* Returns the size of a node that has records. */
+static size_t measure_node(const struct hm_dns_node *node)
+{
+    const struct hm_dns_rrset *last = &node->sets[node->set_count - 1];
+    return (size_t)(last->extra - (const uint8_t *)node) +
+           (last->extra_at ? last->extra_at[last->count] : 0);
+}
+
+/* RCU callbacks run in the order of their calls, so the map still exists. */
 static void node_free(struct rcu_head *head)
 {
-    hm_free(caa_container_of(head, struct hm_dns_node, rcu));
+    struct hm_dns_node *node = caa_container_of(head, struct hm_dns_node, rcu);
+    const unsigned row = node->set_count ? find_spare_row(measure_node(node)) : SPARE_SIZES;
+    for (size_t i = 0; row < SPARE_SIZES && i < SPARES_PER_SIZE && node; i++) {
+        node = __atomic_exchange_n(&node->zone->map->spares[row][i], node, __ATOMIC_ACQ_REL);
+    }
+    hm_free(node);
 }
 
 static void soa_free(struct rcu_head *head)
@@ -464,6 +507,12 @@ enum hm_status hm_dns_map_put(struct hm_dns_map *map, struct hm_dns_zone *zone,
     publish_node(map, node, old);
     mark_wildcard(map, hm_dns_name_bytes(name));
     return HM_OK;
+}
+
+const struct hm_dns_node *hm_dns_map_find(const struct hm_dns_map *map,
+                                          const struct hm_dns_name *name)
+{
+    return find_node(map, hm_dns_name_bytes(name));
 }
 
 void hm_dns_map_remove(struct hm_dns_map *map, struct hm_dns_zone *zone,
@@ -640,6 +689,11 @@ static void free_retired_map(struct rcu_head *head)
         node_free(&node->rcu);
     }
     hm_dns_name_table_fini(&map->names);
+    for (size_t row = 0; row < SPARE_SIZES; row++) {
+        HM_EACH(map->spares[row], SPARES_PER_SIZE, spare) {
+            hm_free(*spare);
+        }
+    }
     for (size_t i = 0; i < map->zone_count; i++) {
         hm_free(map->zones[i]->soa[0]);
         if (map->zones[i]->signed_image) {

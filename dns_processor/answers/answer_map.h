@@ -227,6 +227,10 @@ HM_MUST_USE enum hm_status hm_dns_map_put(struct hm_dns_map *map, struct hm_dns_
                                           const struct hm_dns_name *name,
                                           const struct hm_dns_set *sets, size_t count);
 
+/* Like hm_dns_map_at, but also returns a node that a DNAME occludes. */
+const struct hm_dns_node *hm_dns_map_find(const struct hm_dns_map *map,
+                                          const struct hm_dns_name *name);
+
 /* Removes a name, and empty non-terminals above it that are not needed any more. Does nothing for
  * unknown names and for the apex. */
 void hm_dns_map_remove(struct hm_dns_map *map, struct hm_dns_zone *zone,

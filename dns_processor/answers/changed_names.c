@@ -1,5 +1,6 @@
 /* Finds the names that a change of a service, a host or a virtual host affects, and rebuilds each
- * of them with rrset_builder.c. */
+ * of them with rrset_builder.c, or updates it with service_splice.c. */
+#include "core/service/changed_hosts.h"
 #include "core/service/tags/tags.h"
 #include "dns_processor/answers/rebuild_queue.h"
 #include "dns_processor/answers/rrset_builder.h"
@@ -26,10 +27,15 @@ static void compose_below(struct hm_dns_build *build, struct hm_bytes label,
 
 /* ---- services ---- */
 
-/* The build of the service in `build->snapshot`. */
+/* The rebuild of the service in `build->snapshot`, or a splice. */
 struct service_build {
     struct hm_dns_build *build;
-    struct hm_dns_labels before; /* the labels of the service's previous build */
+    struct hm_name name;
+    size_t instance_count;              /* 0 for a splice */
+    const struct hm_dns_splice *splice; /* nullptr for a rebuild */
+    bool has_read_service;              /* the splice has built a name from all instances */
+    bool needs_rebuild;                 /* the splice has failed */
+    struct hm_dns_labels before;        /* the labels of the service's previous build */
     size_t work_at_start;
     bool has_udp_name; /* the service has or had an instance with HM_UDP_TAG */
     bool has_no_healthy_instance;
@@ -42,6 +48,24 @@ static bool is_late(const struct service_build *service)
            hm_dns_build_work(service->build) - service->work_at_start >= SERVICE_WORK_MAX;
 }
 
+static void splice_name(struct service_build *service, const struct hm_dns_name *name)
+{
+    struct hm_dns_build *build = service->build;
+    if (service->needs_rebuild) {
+        return;
+    }
+    const enum hm_dns_splice_result result = hm_dns_splice_name(build, service->splice, name);
+    if (result != HM_DNS_SPLICE_COMPOSE) {
+        service->needs_rebuild = result == HM_DNS_SPLICE_REBUILD;
+    } else if (service->has_read_service) {
+        service->needs_rebuild = true; /* a rebuild reads the service only once for all names */
+    } else {
+        const size_t work = build->targets.work;
+        (void)hm_dns_compose_name(build, name, &service->has_no_healthy_instance);
+        service->has_read_service = build->targets.work - work >= hm_splice_instances_min();
+    }
+}
+
 /* Builds or queues `label`.`base`, a name with up to `instance_count` instances of the service. */
 static void compose_service_name(struct service_build *service, struct hm_bytes label,
                                  const struct hm_dns_name *base, size_t instance_count)
@@ -51,7 +75,9 @@ static void compose_service_name(struct service_build *service, struct hm_bytes 
     if (hm_dns_name_prepend(label, base, &name) != HM_OK) {
         return;
     }
-    if (is_late(service) && instance_count >= LARGE_NAME_INSTANCES) {
+    if (service->splice) {
+        splice_name(service, &name);
+    } else if (is_late(service) && instance_count >= LARGE_NAME_INSTANCES) {
         hm_dns_rebuild_queue_add(
             build->queue, &(struct hm_dns_rebuild_item){HM_DNS_SUBJECT_NAME, false,
                                                         hm_bytes_of_text(HM_DNS_NAME_TEXT(&name))});
@@ -68,7 +94,7 @@ static void compose_srv_name(struct service_build *service, const char *selector
     struct hm_dns_name parent;
     memcpy(label + 1, selector, strlen(selector) + 1);
     if (hm_dns_name_prepend(hm_bytes_of_text(label), base, &parent) == HM_OK) {
-        const struct hm_name *name = &service->build->snapshot.service;
+        const struct hm_name *name = &service->name;
         memcpy(label + 1, name->text, name->size + 1U);
         compose_service_name(service, hm_bytes_of_text(label), &parent, instance_count);
     }
@@ -77,12 +103,23 @@ static void compose_srv_name(struct service_build *service, const char *selector
 /* Builds NAME.`base`, _NAME._tcp.`base`, and _NAME._udp.`base` if that name may have records. */
 static void compose_service_names(struct service_build *service, const struct hm_dns_name *base)
 {
-    const struct hm_dns_service_snapshot *snapshot = &service->build->snapshot;
-    size_t count = snapshot->targets.instance_count;
-    compose_service_name(service, hm_name_bytes(&snapshot->service), base, count);
+    size_t count = service->instance_count;
+    compose_service_name(service, hm_name_bytes(&service->name), base, count);
     compose_srv_name(service, HM_TCP_TAG, base, count);
     if (service->has_udp_name) {
         compose_srv_name(service, HM_UDP_TAG, base, count);
+    }
+}
+
+static void compose_names_in_all_zones(struct service_build *service)
+{
+    const struct hm_dns_build *build = service->build;
+    for (size_t i = 0; i < build->cluster_count; i++) {
+        const struct hm_dns_forward_zone *forward = build->cluster[i];
+        compose_service_names(service, &forward->name);
+        if (forward->consul) {
+            compose_service_names(service, &forward->reserved->consul_services);
+        }
     }
 }
 
@@ -95,8 +132,8 @@ static void compose_tag_names(struct service_build *service, const struct hm_nam
         const struct hm_dns_forward_zone *forward = build->cluster[i];
         struct hm_dns_name base;
         if (forward->consul &&
-            hm_dns_name_prepend(hm_name_bytes(&build->snapshot.service),
-                                &forward->reserved->consul_services, &base) == HM_OK) {
+            hm_dns_name_prepend(hm_name_bytes(&service->name), &forward->reserved->consul_services,
+                                &base) == HM_OK) {
             compose_service_name(service, hm_name_bytes(tag), &base, instance_count);
             compose_srv_name(service, tag->text, &forward->reserved->consul_services,
                              instance_count);
@@ -115,9 +152,9 @@ static void compose_label(struct service_build *service, const struct hm_dns_lab
     }
     struct hm_bytes key = hm_name_bytes(&label->name);
     if (exists) {
-        (void)hm_dns_pairs_add(&build->address_hosts, key, &build->snapshot.service);
+        (void)hm_dns_pairs_add(&build->address_hosts, key, &service->name);
     } else {
-        hm_dns_pairs_remove(&build->address_hosts, key, &build->snapshot.service);
+        hm_dns_pairs_remove(&build->address_hosts, key, &service->name);
     }
     struct hm_name host = hm_dns_address_host_of_key(&label->name);
     if (is_late(service)) {
@@ -135,15 +172,87 @@ static void compose_changed_labels(struct service_build *service)
     HM_EACH(labels->items, labels->count, label) {
         const struct hm_dns_label *old =
             hm_dns_labels_find(&service->before, label->kind, &label->name);
-        if (!old || old->digest != label->digest) {
+        if (!old || old->member_count == 0 || old->digest != label->digest) {
             compose_label(service, label, true);
         }
     }
     HM_EACH(service->before.items, service->before.count, old) {
-        if (!hm_dns_labels_find(labels, old->kind, &old->name)) {
+        if (old->member_count > 0 && !hm_dns_labels_find(labels, old->kind, &old->name)) {
             compose_label(service, old, false);
         }
     }
+}
+
+static uint32_t count_members(const struct hm_dns_labels *labels, const struct hm_dns_label *label)
+{
+    const struct hm_dns_label *found = hm_dns_labels_find(labels, label->kind, &label->name);
+    return found ? found->member_count : 0;
+}
+
+/* Returns the number of members that a label has after the splice. */
+static uint32_t count_new_members(const struct service_build *service,
+                                  const struct hm_dns_label *label)
+{
+    return count_members(&service->before, label) -
+           count_members(&service->splice->before.labels, label) +
+           count_members(&service->splice->after.labels, label);
+}
+
+static bool adds_or_removes_tag(const struct service_build *service,
+                                const struct hm_dns_labels *changed)
+{
+    return HM_FIND(changed->items, changed->count, label,
+                   label->kind == HM_DNS_LABEL_TAG &&
+                       (count_members(&service->before, label) == 0 ||
+                        count_new_members(service, label) == 0));
+}
+
+/* Updates a label in `service->before`, and its names. */
+static void splice_label(struct service_build *service, const struct hm_dns_label *changed)
+{
+    const uint32_t count = count_new_members(service, changed);
+    struct hm_dns_label *label = hm_dns_labels_add(&service->before, changed->kind, &changed->name);
+    const bool existed = label->member_count > 0;
+    label->member_count = count;
+    label->digest = 0;
+    if (label->kind == HM_DNS_LABEL_TAG || existed != (count > 0)) {
+        compose_label(service, label, count > 0);
+    }
+}
+
+/* Returns false if the service must be rebuilt. Some of its names may be up to date even then. */
+static bool splice_service(struct hm_dns_build *build, const struct hm_name *name,
+                           enum hm_dns_service_state *state)
+{
+    HM_LOCAL(hm_dns_splice, splice);
+    if (!hm_dns_splice_begin(build, name, &splice)) {
+        return false;
+    }
+    const struct hm_name udp = hm_name_of(HM_UDP_TAG);
+    const struct hm_dns_labels *old_labels = &splice.before.labels;
+    const struct hm_dns_labels *new_labels = &splice.after.labels;
+    struct service_build service = {.build = build,
+                                    .name = *name,
+                                    .splice = &splice,
+                                    .work_at_start = hm_dns_build_work(build)};
+    hm_dns_label_table_swap(&build->labels, name, &service.before);
+    service.has_udp_name = hm_dns_labels_find(&service.before, HM_DNS_LABEL_TAG, &udp);
+    service.needs_rebuild =
+        adds_or_removes_tag(&service, old_labels) || adds_or_removes_tag(&service, new_labels);
+    if (!service.needs_rebuild) {
+        compose_names_in_all_zones(&service);
+        HM_EACH(new_labels->items, new_labels->count, label) {
+            splice_label(&service, label);
+        }
+        HM_EACH(old_labels->items, old_labels->count, label) {
+            if (count_members(new_labels, label) == 0) {
+                splice_label(&service, label);
+            }
+        }
+    }
+    hm_dns_label_table_swap(&build->labels, name, &service.before);
+    *state = service.has_no_healthy_instance ? HM_DNS_SERVICE_NONE_HEALTHY : HM_DNS_SERVICE_HEALTHY;
+    return !service.needs_rebuild;
 }
 
 enum hm_dns_service_state hm_dns_build_service(struct hm_dns_build *build,
@@ -152,20 +261,21 @@ enum hm_dns_service_state hm_dns_build_service(struct hm_dns_build *build,
     if (!hm_name_is_service(name)) {
         return HM_DNS_SERVICE_GONE;
     }
+    enum hm_dns_service_state state;
+    if (splice_service(build, name, &state)) {
+        return state;
+    }
     const struct hm_name udp = hm_name_of(HM_UDP_TAG);
     struct hm_dns_service_snapshot *snapshot = &build->snapshot;
-    struct service_build service = {.build = build, .work_at_start = hm_dns_build_work(build)};
+    struct service_build service = {
+        .build = build, .name = *name, .work_at_start = hm_dns_build_work(build)};
     hm_dns_label_table_swap(&build->labels, name, &service.before);
     hm_dns_service_snapshot_take(build, name);
+    hm_dns_splices_note_rebuild(build);
+    service.instance_count = snapshot->targets.instance_count;
     service.has_udp_name = hm_dns_labels_find(&service.before, HM_DNS_LABEL_TAG, &udp) ||
                            hm_dns_labels_find(&snapshot->labels, HM_DNS_LABEL_TAG, &udp);
-    for (size_t i = 0; i < build->cluster_count; i++) {
-        const struct hm_dns_forward_zone *forward = build->cluster[i];
-        compose_service_names(&service, &forward->name);
-        if (forward->consul) {
-            compose_service_names(&service, &forward->reserved->consul_services);
-        }
-    }
+    compose_names_in_all_zones(&service);
     compose_changed_labels(&service);
     hm_dns_labels_fini(&service.before);
     hm_dns_label_table_swap(&build->labels, name, &snapshot->labels);

@@ -2,9 +2,11 @@
  * return: the healthy instances, or all instances if none is healthy. */
 #include "core/service/availability.h"
 #include "core/service/refusing_port.h"
+#include "core/service/tags/tags.h"
 #include "dns_processor/answers/view.h"
 
 #include <string.h>
+#include <strings.h>
 
 #define TAG_BYTES_MAX 255
 
@@ -64,7 +66,7 @@ static int compare_instances(const void *left, const void *right)
 {
     const struct hm_dns_instance *a = left;
     const struct hm_dns_instance *b = right;
-    int order = strcmp(a->host.text, b->host.text);
+    int order = strcasecmp(a->host.text, b->host.text);
     if (order == 0) {
         order = (a->addr.port > b->addr.port) - (a->addr.port < b->addr.port);
     }
@@ -96,6 +98,19 @@ bool hm_dns_targets_apply_filter(struct hm_dns_targets *targets,
                   hm_dns_tag_filter_accepts(tag_filter, one->tags, one->tag_count));
     }
     return targets->instance_count > 0;
+}
+
+static bool has_protocol_tag(const struct hm_dns_instance *instance, const char *protocol)
+{
+    return HM_FIND(instance->tags, instance->tag_count, tag, hm_name_is(tag, protocol)) != NULL;
+}
+
+bool hm_dns_instance_uses_protocol(const struct hm_dns_instance *instance, bool is_udp)
+{
+    if (is_udp) {
+        return has_protocol_tag(instance, HM_UDP_TAG);
+    }
+    return has_protocol_tag(instance, HM_TCP_TAG) || !has_protocol_tag(instance, HM_UDP_TAG);
 }
 
 bool hm_dns_targets_select(struct hm_dns_targets *targets, bool needs_healthy)

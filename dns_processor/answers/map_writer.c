@@ -1,6 +1,7 @@
 #include "dns_processor/answers/map_writer.h"
 
 #include "core/base/hash_index.h"
+#include "dns_processor/answers/rrset_edit.h"
 #include "dns_processor/answers/signed_images.h"
 
 #include <hivemind/system.h>
@@ -24,6 +25,9 @@ struct writer_job {
     struct hm_dns_name_write put;
     void (*run)(void *argument); /* the job's function; NULL: the job writes `put` */
     void *argument;
+    bool has_sets;             /* false: the name keeps the records that it has in the map */
+    struct hm_dns_edit *edits; /* applied afterwards */
+    size_t edit_count;
     size_t count;
     struct hm_dns_set sets[];
 };
@@ -38,7 +42,8 @@ struct batch {
 };
 
 struct hm_dns_writer {
-    struct hm_dnssec_zones served; /* used only by the writer thread */
+    struct hm_dnssec_zones served;              /* used only by the writer thread */
+    struct hm_dns_set edited[HM_DNS_EDITS_MAX]; /* likewise; reused to avoid page faults */
     bool threaded;
     pthread_t thread;
     void (*notify_done)(void *context);
@@ -83,8 +88,24 @@ static void write_name(struct hm_dns_writer *writer, const struct hm_dns_name_wr
     }
 }
 
+static void edit_name(struct hm_dns_writer *writer, const struct writer_job *order)
+{
+    const struct hm_dns_node *old = hm_dns_map_find(order->put.map, &order->put.name);
+    struct hm_dns_set sets[HM_DNS_EDITS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < order->edit_count; i++) {
+        const struct hm_dns_edit *edit = &order->edits[i];
+        hm_dns_edit_apply(edit, hm_dns_node_find_set(old, edit->set.type), &writer->edited[i]);
+        if (writer->edited[i].count > 0) {
+            sets[count++] = writer->edited[i];
+        }
+    }
+    write_name(writer, &order->put, sets, count);
+}
+
 static void free_order(struct writer_job *order)
 {
+    HM_FREE_ALL(order->edits, order->edit_count, edit, hm_dns_edit_fini(edit));
     for (size_t i = 0; i < order->count; i++) {
         hm_dns_set_fini(&order->sets[i]);
     }
@@ -97,8 +118,11 @@ static void write_batch(struct hm_dns_writer *writer, struct batch *batch)
         struct writer_job *order = batch->orders[i];
         if (order->run) {
             order->run(order->argument);
-        } else {
+        } else if (order->has_sets) {
             write_name(writer, &order->put, order->sets, order->count);
+        }
+        if (order->edit_count) {
+            edit_name(writer, order);
         }
         free_order(order);
     }
@@ -202,6 +226,9 @@ void hm_dns_writer_free(struct hm_dns_writer *writer)
     }
     free_batch(&writer->waiting);
     hm_dnssec_zones_fini(&writer->served);
+    HM_EACH(writer->edited, HM_DNS_EDITS_MAX, set) {
+        hm_dns_set_fini(set);
+    }
     (void)pthread_cond_destroy(&writer->written);
     (void)pthread_cond_destroy(&writer->ordered);
     (void)pthread_mutex_destroy(&writer->lock);
@@ -246,6 +273,7 @@ void hm_dns_writer_put(struct hm_dns_writer *writer, const struct hm_dns_name_wr
     struct writer_job *order = hm_alloc(1, sizeof *order + count * sizeof *sets);
     uint64_t hash = hm_hash(NAME_SEED, hm_dns_name_bytes(&put->name));
     order->put = *put;
+    order->has_sets = true;
     order->count = count;
     if (count) {
         memcpy(order->sets, sets, count * sizeof *sets);
@@ -265,6 +293,34 @@ void hm_dns_writer_put(struct hm_dns_writer *writer, const struct hm_dns_name_wr
     if (replaced) {
         free_order(replaced);
     }
+}
+
+void hm_dns_writer_edit(struct hm_dns_writer *writer, const struct hm_dns_name_write *put,
+                        struct hm_dns_edit *edits, size_t count)
+{
+    HM_ASSERT(put->exists && count <= HM_DNS_EDITS_MAX);
+    uint64_t hash = hm_hash(NAME_SEED, hm_dns_name_bytes(&put->name));
+    struct batch *batch = lock_waiting(writer);
+    uint32_t waiting =
+        HM_INDEX_FIND(&batch->by_name, hash, slot, is_same_name(&batch->orders[slot]->put, put));
+    if (waiting == HM_INDEX_END) {
+        waiting = (uint32_t)batch->count;
+        hm_index_add(&batch->by_name, hash, waiting);
+        HM_APPEND(batch->orders, batch->count) = hm_alloc(1, sizeof(struct writer_job));
+        batch->orders[waiting]->put = *put;
+    }
+    struct writer_job *order = batch->orders[waiting];
+    if (order->edit_count == 0) {
+        order->edits = edits;
+        order->edit_count = count;
+    } else { /* a writer that is behind copies the RRsets only once */
+        HM_ASSERT(order->edit_count == count);
+        for (size_t i = 0; i < count; i++) {
+            hm_dns_edit_combine(&order->edits[i], &edits[i]);
+        }
+        HM_FREE_ALL(edits, count, edit, hm_dns_edit_fini(edit));
+    }
+    unlock_waiting(writer);
 }
 
 void hm_dns_writer_serial(struct hm_dns_writer *writer, struct hm_dns_map *map, uint32_t serial)

@@ -35,6 +35,13 @@ struct hm_dns_name_write {
 void hm_dns_writer_put(struct hm_dns_writer *writer, const struct hm_dns_name_write *put,
                        const struct hm_dns_set *sets, size_t count);
 
+/* Queues edits of the RRsets of an existing name, which has no other RRsets. Takes ownership of the
+ * array `edits`, which has at most HM_DNS_EDITS_MAX items. Until the next hm_dns_writer_put of the
+ * name, all calls must list the same types in the same order. */
+struct hm_dns_edit;
+void hm_dns_writer_edit(struct hm_dns_writer *writer, const struct hm_dns_name_write *put,
+                        struct hm_dns_edit *edits, size_t count);
+
 /* Sets the serial of all zones with an SOA record, after all previous records were written. */
 void hm_dns_writer_serial(struct hm_dns_writer *writer, struct hm_dns_map *map, uint32_t serial);
 

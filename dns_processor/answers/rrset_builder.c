@@ -120,6 +120,7 @@ static bool collect_service(struct hm_dns_build *build, const struct hm_dns_forw
         struct hm_dns_tag_filter tagged = {.limited = true, .count = 1, .tags = {build->tag}};
         (void)hm_dns_targets_apply_filter(targets, &tagged);
     }
+    build->source.has_instances = targets->instance_count > 0;
     return hm_dns_targets_apply_filter(targets, &forward->config.tag_filter);
 }
 
@@ -474,6 +475,7 @@ static bool merge_with_static(struct hm_dns_build *build, const struct hm_dns_fo
     bool static_first = sources != HM_DNS_SOURCES_CLUSTER_RECORDS;
     bool seen =
         sources != HM_DNS_SOURCES_CLUSTER && collect_static(build, apex, name, &arena, &own);
+    build->source.has_static_records = seen;
     static_first |= seen && own.has_role_addresses;
     if (is_apex && forward->nameserver_count > 0) {
         sets[count++] = ns_set(forward);
@@ -506,21 +508,11 @@ static bool merge_with_static(struct hm_dns_build *build, const struct hm_dns_fo
     return seen && (is_alone || (static_first && (shared || is_cname)));
 }
 
-static bool has_protocol_tag(const struct hm_dns_instance *instance, const char *protocol)
-{
-    return HM_FIND(instance->tags, instance->tag_count, tag, hm_name_is(tag, protocol)) != NULL;
-}
-
-static bool uses_tcp(const struct hm_dns_instance *instance)
-{
-    return has_protocol_tag(instance, HM_TCP_TAG) || !has_protocol_tag(instance, HM_UDP_TAG);
-}
-
 /* Keeps only the instances that use UDP, or those that use TCP. Returns false if none is left. */
 static bool filter_by_protocol(struct hm_dns_targets *targets, bool is_udp)
 {
     HM_FILTER(targets->instances, targets->instance_count, instance,
-              is_udp ? has_protocol_tag(instance, HM_UDP_TAG) : uses_tcp(instance));
+              hm_dns_instance_uses_protocol(instance, is_udp));
     return targets->instance_count > 0;
 }
 
@@ -542,7 +534,9 @@ static bool gather_reserved_service(struct hm_dns_build *build,
     bool is_protocol = is_udp || hm_name_is(&service, "_tcp");
     *srv_alone = depth == 2 && is_srv_label(&first) && is_srv_label(&service);
     if (*srv_alone) {
-        if (!is_protocol) {
+        if (is_protocol) {
+            build->source.protocol = is_udp ? HM_DNS_PROTOCOL_UDP : HM_DNS_PROTOCOL_TCP;
+        } else {
             build->tag = hm_name_of(service.text + 1);
         }
         service = hm_name_of(first.text + 1);
@@ -585,6 +579,8 @@ static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_for
         struct hm_name host = label_at(name, 0);
         exists = collect_host(build, forward, &host);
     }
+    build->source.has_addresses = !srv_alone;
+    build->source.has_srv = true;
     /* As in Consul, a name never fails open: a failing instance may be a former primary. */
     bool is_consul_name = !is_srv_name(forward, name);
     (void)hm_dns_targets_select(targets, is_consul_name || config->settings.none_healthy_nodata);
@@ -634,6 +630,7 @@ enum hm_dns_holder hm_dns_compose_name(struct hm_dns_build *build, const struct 
 {
     struct hm_dns_forward_zone *forward = forward_of(build, name);
     build->service = build->tag = (struct hm_name){0};
+    build->source = (struct hm_dns_name_source){.has_addresses = true};
     if (!forward) {
         return hm_dns_compose_reverse(build, name);
     }
@@ -643,6 +640,7 @@ enum hm_dns_holder hm_dns_compose_name(struct hm_dns_build *build, const struct 
     }
     enum hm_dns_holder holder;
     if (compose_reserved(build, forward, name, &holder)) {
+        hm_dns_splices_note_name(build, forward, name, holder);
         return holder;
     }
     struct hm_dns_set sets[SETS_MAX] = {{0}};
@@ -656,6 +654,7 @@ enum hm_dns_holder hm_dns_compose_name(struct hm_dns_build *build, const struct 
     count += hm_dns_targets_address_sets(&build->targets, settings, holder, &sets[count]);
     count += hm_dns_targets_txt_set(&build->targets, settings, holder, &sets[count]);
     bool added = merge_with_static(build, forward, forward->zone, name, sets, count, exists);
+    hm_dns_splices_note_name(build, forward, name, holder);
     return added ? HM_DNS_HOLDER_RECORDS : holder;
 }
 

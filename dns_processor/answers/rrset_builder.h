@@ -4,7 +4,7 @@
 
 #include "dns_processor/answers/name_pairs.h"
 #include "dns_processor/answers/rebuild_queue.h"
-#include "dns_processor/answers/service_snapshot.h"
+#include "dns_processor/answers/service_splice.h"
 #include "dns_processor/answers/zone_builder.h"
 
 struct hm_dns_ns {
@@ -84,6 +84,8 @@ struct hm_dns_build {
     struct hm_dns_label_table labels; /* the labels of each service when it was last built */
     /* Pairs the key of each synthetic host (hm_dns_address_host_key) with its services. */
     struct hm_dns_pairs address_hosts;
+    struct hm_dns_splices *splices;   /* nullptr: services are always rebuilt */
+    struct hm_dns_name_source source; /* of the most recently built name */
 };
 
 /* Returns the total work of the builder, in the unit of HM_DNS_SLICE_WORK. */

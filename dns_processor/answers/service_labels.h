@@ -12,11 +12,12 @@ enum hm_dns_label_kind { HM_DNS_LABEL_TAG, HM_DNS_LABEL_HOST };
 struct hm_dns_label {
     struct hm_name name; /* compared without regard to case */
     enum hm_dns_label_kind kind;
-    /* For a tag: a hash of all data of its instances that its records depend on. */
+    /* For a tag: a hash of all data of its instances that its records depend on; 0 after a splice.
+     */
     uint64_t digest;
-    /* For a tag, while its service is being built: its instances, as a list in
+    uint32_t member_count; /* 0: a splice has removed the label */
+    /* For a tag, while its service is being built: the end of the list of its instances in
      * hm_dns_service_snapshot.members. */
-    uint32_t member_count;
     uint32_t last_member;
 };
 

@@ -3,6 +3,7 @@
 #include "dns_processor/answers/service_records.h"
 
 #include <string.h>
+#include <strings.h>
 
 #define PRIORITY         10
 #define PRIORITY_SUSPECT 20
@@ -99,6 +100,13 @@ static void add_addresses(const struct hm_dns_targets *targets, struct hm_dns_se
     }
 }
 
+struct hm_dns_set hm_dns_empty_address_set(uint16_t type, const struct hm_zone_settings *settings,
+                                           enum hm_dns_holder holder)
+{
+    return (struct hm_dns_set){
+        .type = type, .ttl = ttl_of(settings, holder), .max = settings->max_answers};
+}
+
 size_t hm_dns_targets_address_sets(struct hm_dns_targets *targets,
                                    const struct hm_zone_settings *settings,
                                    enum hm_dns_holder holder, struct hm_dns_set sets[2])
@@ -108,8 +116,7 @@ size_t hm_dns_targets_address_sets(struct hm_dns_targets *targets,
     size_t filled = 0;
     for (size_t i = 0; i < HM_COUNT(types); i++) {
         struct hm_dns_set *set = &sets[filled];
-        *set = (struct hm_dns_set){
-            .type = types[i], .ttl = ttl_of(settings, holder), .max = settings->max_answers};
+        *set = hm_dns_empty_address_set(types[i], settings, holder);
         add_addresses(targets, set, false);
         add_addresses(targets, set, true);
         if (set->count > 0) {
@@ -121,7 +128,7 @@ size_t hm_dns_targets_address_sets(struct hm_dns_targets *targets,
 
 static bool same_host(const struct hm_dns_instance *a, const struct hm_dns_instance *b)
 {
-    return hm_name_equal(&a->host, &b->host);
+    return strcasecmp(a->host.text, b->host.text) == 0;
 }
 
 /* Makes the additional records of an instance: the addresses of its host. Each SRV record gets its
@@ -140,18 +147,25 @@ static void build_additional_records(const struct hm_dns_targets *targets, size_
     }
 }
 
-/* Returns true if SRV weights should be scaled for HAProxy, which converts an SRV weight W to W
- * / 256 + 1. A configured weight of 2 is sent as 511, which HAProxy reads as exactly 2. Weights
- * are not scaled if they are all equal or would overflow. */
-static bool weighs_for_haproxy(const struct hm_dns_targets *targets)
+void hm_dns_weights_add(struct hm_dns_weights *weights, uint32_t weight, int64_t count)
 {
-    uint32_t max_weight = 0;
-    bool differ = false;
-    for (size_t i = 0; i < targets->instance_count; i++) {
-        max_weight = hm_max(max_weight, targets->instances[i].weight);
-        differ = differ || targets->instances[i].weight != targets->instances[0].weight;
+    weight = hm_min(weight, UINT16_MAX);
+    weights->count += count;
+    weights->sum += count * weight;
+    weights->sum_of_squares += count * weight * weight;
+    if (weight > 256 * WEIGHT_UNIT) {
+        weights->too_large += count;
     }
-    return differ && max_weight <= 256 * WEIGHT_UNIT;
+}
+
+bool hm_dns_weights_are_scaled(const struct hm_dns_weights *weights)
+{
+    if (weights->count == 0 || weights->too_large > 0) {
+        return false;
+    }
+    /* The weights are equal if their variance is 0. */
+    const int64_t mean = weights->sum / weights->count;
+    return weights->sum_of_squares != weights->count * mean * mean;
 }
 
 static uint16_t srv_weight(const struct hm_dns_instance *instance, bool for_haproxy)
@@ -181,13 +195,14 @@ static void add_srv(const struct hm_dns_targets *targets, size_t i, const struct
                    hm_buf_view(extra));
 }
 
-bool hm_dns_targets_srv_set(const struct hm_dns_targets *targets, const struct hm_dns_name *hosts,
-                            const struct hm_zone_settings *settings, struct hm_dns_set *set)
+void hm_dns_targets_srv_part(const struct hm_dns_targets *targets, const struct hm_dns_name *hosts,
+                             const struct hm_zone_settings *settings,
+                             const struct hm_dns_weights *weights, struct hm_dns_set *set)
 {
     *set =
         (struct hm_dns_set){.type = HM_DNS_SRV, .ttl = settings->ttl_service, .target_offset = 6};
     HM_LOCAL(hm_buf, extra);
-    bool for_haproxy = weighs_for_haproxy(targets);
+    bool for_haproxy = hm_dns_weights_are_scaled(weights);
     for (int suspect = 0; suspect <= 1; suspect++) {
         for (size_t i = 0; i < targets->instance_count; i++) {
             const struct hm_dns_instance *at = &targets->instances[i];
@@ -198,6 +213,16 @@ bool hm_dns_targets_srv_set(const struct hm_dns_targets *targets, const struct h
             }
         }
     }
+}
+
+bool hm_dns_targets_srv_set(const struct hm_dns_targets *targets, const struct hm_dns_name *hosts,
+                            const struct hm_zone_settings *settings, struct hm_dns_set *set)
+{
+    struct hm_dns_weights weights = {};
+    HM_EACH(targets->instances, targets->instance_count, instance) {
+        hm_dns_weights_add(&weights, instance->weight, 1);
+    }
+    hm_dns_targets_srv_part(targets, hosts, settings, &weights, set);
     return set->count > 0;
 }
 

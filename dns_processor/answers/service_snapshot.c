@@ -62,24 +62,39 @@ static void add_member(struct hm_dns_service_snapshot *snapshot, const struct hm
         label->digest, (struct hm_bytes){(const uint8_t *)&instance_hash, sizeof instance_hash});
 }
 
-static void add_tags(struct hm_dns_build *build, uint32_t index, bool has_consul_names)
+static void add_tags(struct hm_dns_service_snapshot *snapshot, uint32_t index,
+                     bool has_consul_names)
 {
-    const struct hm_dns_instance *instance = &build->snapshot.targets.instances[index];
+    const struct hm_dns_instance *instance = &snapshot->targets.instances[index];
     uint64_t hash = has_consul_names && instance->tag_count ? hash_instance(instance) : 0;
     HM_EACH(instance->tags, instance->tag_count, tag) {
         if (has_consul_names ? hm_name_is_label(tag) : hm_name_is(tag, HM_UDP_TAG)) {
-            add_member(&build->snapshot, tag, index, hash);
+            add_member(snapshot, tag, index, hash);
         }
     }
 }
 
-static void add_address_host(struct hm_dns_build *build, const struct hm_dns_instance *instance)
+static void add_address_host(const struct hm_dns_build *build,
+                             struct hm_dns_service_snapshot *snapshot,
+                             const struct hm_dns_instance *instance)
 {
     for (size_t i = 0; i < build->cluster_count; i++) {
         if (hm_dns_tag_filter_accepts(&build->cluster[i]->config.tag_filter, instance->tags,
                                       instance->tag_count)) {
             struct hm_name key = hm_dns_address_host_key(build, build->cluster[i], &instance->host);
-            (void)hm_dns_labels_add(&build->snapshot.labels, HM_DNS_LABEL_HOST, &key);
+            hm_dns_labels_add(&snapshot->labels, HM_DNS_LABEL_HOST, &key)->member_count++;
+        }
+    }
+}
+
+void hm_dns_service_snapshot_add_labels(const struct hm_dns_build *build,
+                                        struct hm_dns_service_snapshot *snapshot)
+{
+    bool has_consul_names = HM_FIND(build->cluster, build->cluster_count, one, (*one)->consul);
+    for (uint32_t i = 0; i < snapshot->targets.instance_count; i++) {
+        add_tags(snapshot, i, has_consul_names);
+        if (hm_dns_is_address_host(&snapshot->targets.instances[i].host)) {
+            add_address_host(build, snapshot, &snapshot->targets.instances[i]);
         }
     }
 }
@@ -87,18 +102,12 @@ static void add_address_host(struct hm_dns_build *build, const struct hm_dns_ins
 void hm_dns_service_snapshot_take(struct hm_dns_build *build, const struct hm_name *service)
 {
     struct hm_dns_service_snapshot *snapshot = &build->snapshot;
-    bool has_consul_names = HM_FIND(build->cluster, build->cluster_count, one, (*one)->consul);
     snapshot->service = *service;
     snapshot->member_count = 0;
     hm_dns_targets_clear(&snapshot->targets);
     (void)build->view.service(build->view.context, service, &snapshot->targets);
     hm_dns_targets_sort(&snapshot->targets);
-    for (uint32_t i = 0; i < snapshot->targets.instance_count; i++) {
-        add_tags(build, i, has_consul_names);
-        if (hm_dns_is_address_host(&snapshot->targets.instances[i].host)) {
-            add_address_host(build, &snapshot->targets.instances[i]);
-        }
-    }
+    hm_dns_service_snapshot_add_labels(build, snapshot);
 }
 
 void hm_dns_service_snapshot_collect(const struct hm_dns_service_snapshot *snapshot,

@@ -29,6 +29,9 @@ struct hm_dns_service_snapshot {
 
 /* Reads a service into `build->snapshot`, which must have no labels. */
 void hm_dns_service_snapshot_take(struct hm_dns_build *build, const struct hm_name *service);
+/* Finds the labels of the instances in a snapshot that has no labels yet. */
+void hm_dns_service_snapshot_add_labels(const struct hm_dns_build *build,
+                                        struct hm_dns_service_snapshot *snapshot);
 /* Adds the instances to `out`: all of them if `tag` is empty, otherwise those with this tag, which
  * must be a DNS label. */
 void hm_dns_service_snapshot_collect(const struct hm_dns_service_snapshot *snapshot,

@@ -24,6 +24,7 @@ struct hm_dns_instance {
     uint32_t tag_count;
     /* Name of the service, from hm_module_instance; owned by the view. */
     const struct hm_name *service;
+    const struct hm_name *announced_by; /* differs from a synthetic `host`; owned by the view */
 };
 
 /* Prefix of synthetic host names such as "at-10-0-0-7". An instance that specifies a separate
@@ -88,7 +89,10 @@ struct hm_dns_view {
 bool hm_dns_targets_apply_filter(struct hm_dns_targets *targets,
                                  const struct hm_dns_tag_filter *tag_filter);
 
-/* Sorts the instances by host, port and address. */
+/* Returns true if the instance uses UDP or, without `is_udp`, TCP. */
+bool hm_dns_instance_uses_protocol(const struct hm_dns_instance *instance, bool is_udp);
+
+/* Sorts the instances by host, without regard to case, and then by port and address. */
 void hm_dns_targets_sort(struct hm_dns_targets *targets);
 
 /* Keeps only the instances to return, sorted by host and port, and collects their addresses.

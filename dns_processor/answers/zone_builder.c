@@ -411,6 +411,7 @@ void hm_dns_build_free(struct hm_dns_build *build)
     hm_dns_service_snapshot_fini(&build->snapshot);
     hm_dns_label_table_fini(&build->labels);
     hm_dns_pairs_fini(&build->address_hosts);
+    hm_dns_splices_free(build);
     hm_free(build);
 }
 

@@ -88,4 +88,4 @@ dns_so = shared_module('dns', name_prefix: '', link_args: module_link, link_whol
 
 # Links the server into a test. The linker takes only the objects that the test needs.
 dns = declare_dependency(link_with: [dns_role_lib, dns_lib] + dns_plugin_libs, include_directories: root,
-  dependencies: [base, conf] + dns_deps)
+  dependencies: [base, conf, service] + dns_deps)

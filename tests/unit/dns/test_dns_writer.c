@@ -2,6 +2,7 @@
  * pending jobs, and completion notices. */
 #include "core/base/memory.h"
 #include "dns_processor/answers/map_writer.h"
+#include "dns_processor/answers/rrset_edit.h"
 #include "tests/unit/dns/dns_fixture.h"
 #include "tests/unit/test.h"
 
@@ -135,6 +136,46 @@ TEST(test_a_later_change_replaces_a_queued_change_of_the_same_name)
     urcu_qsbr_thread_offline();
     stop(&world); /* waits for the thread */
     assert_int_equal(world.reported, 1);
+}
+
+/* Adds the address 10.0.0.`last` to web.corp.internal, or removes it. */
+static void edit(struct world *world, uint8_t last, bool is_present)
+{
+    const uint8_t ip[4] = {10, 0, 0, last};
+    struct hm_dns_edit *edits = hm_alloc(1, sizeof *edits);
+    edits->set = (struct hm_dns_set){.type = HM_DNS_A, .ttl = 5};
+    hm_dns_edit_add_key(edits, (struct hm_bytes){ip, 4});
+    if (is_present) {
+        hm_dns_set_add(&edits->set, (struct hm_bytes){ip, 4}, true, (struct hm_bytes){0});
+    }
+    hm_dns_writer_edit(world->writer,
+                       &(struct hm_dns_name_write){world->fixture.map, world->fixture.zone,
+                                                   dns_name("web.corp.internal"), true},
+                       edits, 1);
+}
+
+TEST(test_queued_edits_combine_and_follow_queued_records)
+{
+    static struct world world;
+    start(&world);
+    pthread_mutex_lock(&world.gate);
+    hm_dns_writer_run(world.writer, stand, &world);
+    edit(&world, 20, true);
+    put(&world, "web.corp.internal", 4); /* replaces that edit */
+    edit(&world, 2, false);
+    edit(&world, 9, true);
+    edit(&world, 3, false);
+    edit(&world, 9, false);
+    edit(&world, 2, true);
+    hm_dns_writer_run(world.writer, read_addresses, &world);
+    edit(&world, 8, true);
+    edit(&world, 7, true);
+    edit(&world, 1, true);
+    pthread_mutex_unlock(&world.gate);
+    assert_true(wait_for_all(&world, HM_DNS_WRITER_NO_TIMEOUT));
+    assert_int_equal(world.addresses, 3);
+    expect_addresses(&world, "web.corp.internal", 5);
+    stop(&world);
 }
 
 static void put_many(struct world *world, unsigned count)
