@@ -1,5 +1,6 @@
 #include "ngx_hivemind/routing/admitted_peers.h"
 
+#include "core/base/memory.h"
 #include "core/conf/networks.h"
 #include "core/state/authorization/authorization.h"
 #include "core/wire/message.h"
@@ -133,22 +134,120 @@ static int compare_entries(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct entry));
 }
 
-void hm_public_hosts_put(struct hm_buf *out, const struct hm_view *view)
+/* After more changes, an update reads all members. */
+static constexpr size_t CHANGED_MEMBERS_MAX = 1024;
+
+struct public_host {
+    struct hm_id id;
+    struct entry entry;
+};
+
+struct hm_public_hosts {
+    struct public_host *items; /* sorted by id, like the members */
+    size_t count;
+    struct entry *entries; /* the text of the route */
+    size_t entry_count;
+    struct hm_id *changed;
+    size_t changed_count;
+};
+
+void hm_public_hosts_free(struct hm_public_hosts **hosts)
 {
-    HM_LOCAL(hm_buf, entries);
-    struct hm_members_walk walk = {};
-    for (const struct hm_member *host;
-         (host = hm_members_next(&view->members, HM_ROLE_HOST, &walk));) {
-        if (!hm_networks_is_private(&host->addr)) {
-            append_entry(&entries, &host->addr);
-        }
+    if (*hosts) {
+        hm_free((*hosts)->items);
+        hm_free((*hosts)->entries);
+        hm_free((*hosts)->changed);
+        hm_free(*hosts);
+        *hosts = nullptr;
     }
-    if (entries.size == 0) {
+}
+
+void hm_public_hosts_note_change(struct hm_public_hosts **hosts, struct hm_bytes member)
+{
+    struct hm_public_hosts *list = *hosts;
+    struct hm_id id;
+    if (!list || member.size != sizeof id.bytes || list->changed_count == CHANGED_MEMBERS_MAX) {
+        hm_public_hosts_free(hosts);
         return;
     }
-    qsort(entries.data, entries.size / sizeof(struct entry), sizeof(struct entry), compare_entries);
+    memcpy(id.bytes, member.data, sizeof id.bytes);
+    HM_APPEND(list->changed, list->changed_count) = id;
+}
+
+static bool is_public_host(const struct hm_member *member)
+{
+    return member && hm_member_has_role(member, HM_ROLE_HOST) &&
+           !hm_networks_is_private(&member->addr);
+}
+
+static struct hm_public_hosts *read_all_hosts(const struct hm_members *members)
+{
+    struct hm_public_hosts *hosts = hm_alloc(1, sizeof *hosts);
+    HM_EACH(members->items, members->count, member) {
+        if (is_public_host(*member)) {
+            const struct entry entry = make_entry(&(*member)->addr);
+            HM_APPEND(hosts->items, hosts->count) = (struct public_host){(*member)->id, entry};
+            HM_APPEND(hosts->entries, hosts->entry_count) = entry;
+        }
+    }
+    HM_SORT(hosts->entries, hosts->entry_count, compare_entries);
+    return hosts;
+}
+
+static size_t find_entry(const struct hm_public_hosts *hosts, const struct entry *entry)
+{
+    return HM_SEARCH(hosts->entry_count, at, compare_entries(&hosts->entries[at], entry) < 0);
+}
+
+/* Returns true if the list has changed. */
+static bool read_host(struct hm_public_hosts *hosts, const struct hm_members *members,
+                      const struct hm_id *id)
+{
+    const struct hm_member *member = hm_members_find(members, id);
+    const size_t at = HM_SEARCH(hosts->count, i, hm_id_compare(&hosts->items[i].id, id) < 0);
+    const bool was_public = at < hosts->count && hm_id_equal(&hosts->items[at].id, id);
+    const bool is_public = is_public_host(member);
+    const struct entry entry = is_public ? make_entry(&member->addr) : (struct entry){};
+    if (was_public && compare_entries(&hosts->items[at].entry, &entry) == 0) {
+        return false;
+    }
+    if (was_public) {
+        const size_t position = find_entry(hosts, &hosts->items[at].entry);
+        HM_REMOVE(hosts->entries, hosts->entry_count, position, 1);
+        HM_REMOVE(hosts->items, hosts->count, at, 1);
+    }
+    if (is_public) {
+        const size_t position = find_entry(hosts, &entry);
+        HM_INSERT(hosts->entries, hosts->entry_count, position) = entry;
+        HM_INSERT(hosts->items, hosts->count, at) = (struct public_host){*id, entry};
+    }
+    return was_public || is_public;
+}
+
+bool hm_public_hosts_update(struct hm_public_hosts **hosts, const struct hm_view *view)
+{
+    struct hm_public_hosts *list = *hosts;
+    if (!list) {
+        *hosts = read_all_hosts(&view->members);
+        return true;
+    }
+    bool has_changed = false;
+    HM_EACH(list->changed, list->changed_count, id) {
+        has_changed |= read_host(list, &view->members, id);
+    }
+    list->changed_count = 0;
+    return has_changed;
+}
+
+void hm_public_hosts_put(struct hm_buf *out, const struct hm_public_hosts *hosts)
+{
+    if (hosts->entry_count == 0) {
+        return;
+    }
     const struct hm_route_key key = hm_public_hosts_key();
-    hm_route_put_certificate(out, &key, &(struct hm_name){}, hm_buf_view(&entries));
+    const struct hm_bytes text = {(const uint8_t *)hosts->entries,
+                                  hosts->entry_count * sizeof *hosts->entries};
+    hm_route_put_certificate(out, &key, &(struct hm_name){}, text);
 }
 
 static bool has_sorted_entry(struct hm_bytes entries, const struct entry *wanted)

@@ -28,6 +28,18 @@ void hm_admitted_peers_put(struct hm_buf *out, const struct hm_view *view,
 /* Likewise for the route with the member addresses of the hosts. The route omits private addresses,
  * which need no exception, and failed hosts, whose addresses may have new owners. */
 struct hm_route_key hm_public_hosts_key();
-void hm_public_hosts_put(struct hm_buf *out, const struct hm_view *view);
 [[nodiscard]] bool hm_public_hosts_contain(const struct hm_table *table,
                                            const struct hm_addr *peer);
+
+/* The list from which that route is written. nullptr is valid, and makes the next update read all
+ * members. */
+struct hm_public_hosts;
+/* Notes that a member has changed. `member` has the bytes of its id; otherwise any may have. */
+void hm_public_hosts_note_change(struct hm_public_hosts **hosts, struct hm_bytes member);
+/* Reads the changed members. Returns true if the route may have changed. */
+[[nodiscard]] bool hm_public_hosts_update(struct hm_public_hosts **hosts,
+                                          const struct hm_view *view);
+/* Appends the route to `out`, or nothing if the updated list is empty. */
+void hm_public_hosts_put(struct hm_buf *out, const struct hm_public_hosts *hosts);
+/* Frees the list, and sets `*hosts` to nullptr. */
+void hm_public_hosts_free(struct hm_public_hosts **hosts);

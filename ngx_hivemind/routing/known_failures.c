@@ -202,6 +202,13 @@ bool hm_balance_should_wake(struct hm_balance *balance, const struct hm_table *t
 void hm_balance_changed(struct hm_failure_cache *known, uint64_t hash,
                         const struct hm_route *before, const struct hm_route *after, hm_ms now)
 {
+    hm_balance_changed_part(known, hash, before, after, after, now);
+}
+
+void hm_balance_changed_part(struct hm_failure_cache *known, uint64_t hash,
+                             const struct hm_route *before, const struct hm_route *after,
+                             const struct hm_route *part, hm_ms now)
+{
     bool had = before->counts[HM_TABLE_PASSING], has = after->counts[HM_TABLE_PASSING];
     struct hm_balance_service *service =
         has && !had ? hm_failure_cache_service(known, hash, false) : NULL;
@@ -211,11 +218,11 @@ void hm_balance_changed(struct hm_failure_cache *known, uint64_t hash,
         service->lost_at = 0;
         service->mark.used_at = now;
     }
-    for (uint32_t i = 0; i < after->counts[HM_TABLE_PASSING]; i++) {
-        struct hm_addr addr = hm_route_address(after, i);
+    for (uint32_t i = 0; i < part->counts[HM_TABLE_PASSING]; i++) {
+        struct hm_addr addr = hm_route_address(part, i);
         struct hm_balance_failures *failures = hm_failure_cache_endpoint(known, hash, &addr, false);
         struct hm_table_endpoint endpoint, old;
-        if (failures && hm_route_endpoint(after, i, &endpoint) &&
+        if (failures && hm_route_endpoint(part, i, &endpoint) &&
             !(hm_route_find(before, &addr, &old) && old.state == HM_TABLE_PASSING &&
               old.is_port_unseen <= endpoint.is_port_unseen)) {
             failures->count = 0;

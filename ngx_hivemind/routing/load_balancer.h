@@ -65,6 +65,10 @@ void hm_balance_init(struct hm_balance *balance, struct hm_failure_cache *known,
  * early and have started listening. A zeroed route means that the route does not exist. */
 void hm_balance_changed(struct hm_failure_cache *known, uint64_t hash,
                         const struct hm_route *before, const struct hm_route *after, hm_ms now);
+/* Likewise if only the endpoints that are also in `part` can have changed. */
+void hm_balance_changed_part(struct hm_failure_cache *known, uint64_t hash,
+                             const struct hm_route *before, const struct hm_route *after,
+                             const struct hm_route *part, hm_ms now);
 
 /* Records that the service with key hash `hash` lost its last endpoint at `now`, so requests
  * wait. */

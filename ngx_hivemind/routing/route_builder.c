@@ -1,5 +1,6 @@
 #include "ngx_hivemind/routing/route_builder.h"
 
+#include "core/base/hash.h"
 #include "core/conf/networks.h"
 #include "core/node/catalog/module_hosts.h"
 #include "core/service/refusing_port.h"
@@ -7,12 +8,18 @@
 #include "core/state/sites/declared_sites.h"
 #include "core/state/sites/kept_rules.h"
 #include "ngx_hivemind/routing/admitted_peers.h"
+#include "ngx_hivemind/routing/large_services.h"
+#include "ngx_hivemind/routing/refused_addresses.h"
 #include "ngx_hivemind/routing/site_rules.h"
 
 /* The fixed cost of a route, in units of one instance. */
 #define ROUTE_WORK 8u
 /* The time from the start of a batch to the start of the next batch, for each unit of work. */
 #define PAUSE_US_PER_WORK 2u
+/* A splice copies about this many endpoints in the time of one unit of work. */
+static constexpr size_t COPIES_PER_WORK = 32;
+/* A rebuild with this much work is followed by a pause of the large services only. */
+static constexpr size_t LARGE_REBUILD_WORK = 1000;
 /* The pause of hm_route_builder_postpone. */
 #define WAIT_PAUSE_MS 5u
 /* Container engines choose random ports from the kernel's default range of ephemeral ports. */
@@ -45,11 +52,24 @@ static bool is_wildcard(struct hm_bytes name)
     return hm_bytes_has_prefix(name, hm_bytes_of_text("*."));
 }
 
+static void add_changed_host(struct hm_route_builder *builder, const struct hm_change_note *note)
+{
+    struct hm_route_key key;
+    if (!hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&note->name))) {
+        return;
+    }
+    hm_route_keys_add(&builder->outdated, &key);
+    struct hm_large_service *large = hm_large_services_find(builder->large, &key);
+    if (large) {
+        hm_changed_hosts_add(&large->changed, note->key);
+    }
+}
+
 void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
                                     const struct hm_change_note *note)
 {
     if (note->kind == HM_CHANGE_SERVICE) {
-        add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&note->name));
+        add_changed_host(builder, note);
     } else if (note->kind == HM_CHANGE_VHOST || hm_name_is(&note->scope, HM_SCOPE_RESERVED)) {
         add_name(builder, HM_ROUTE_VHOST, note->key);
     } else if (hm_name_is(&note->scope, HM_SCOPE_SITES)) {
@@ -68,6 +88,7 @@ void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
                hm_name_is(&note->scope, HM_SCOPE_PERMITS)) {
         add_peers(builder);
     } else if (note->kind == HM_CHANGE_MEMBERS && hm_name_is(&note->name, HM_ROLE_HOST)) {
+        hm_public_hosts_note_change(&builder->public_hosts, note->key);
         add_hosts(builder);
     } else if (hm_name_is(&note->scope, HM_SCOPE_PAUSES)) {
         add_name(builder, HM_ROUTE_SERVICE, note->key);
@@ -111,93 +132,6 @@ static void add_all(struct hm_route_builder *builder, const struct hm_table *tab
     add_scope(builder, HM_ROUTE_SERVICE, records, HM_SCOPE_PAUSES);
 }
 
-static bool is_here(const struct hm_route_builder *builder, const struct hm_addr *addr)
-{
-    return hm_addr_same_ip(addr, &builder->own) ||
-           HM_FIND(builder->links, builder->link_count, link, hm_addr_same_ip(&link->addr, addr));
-}
-
-/* Returns true if the instance's address could be used for server-side request forgery: an
- * address of this machine, of a local container network, or of a cloud metadata service.
- * Metadata addresses are rejected for every host, because a compromised host can claim any
- * address. */
-static bool is_inner(const struct hm_route_builder *builder,
-                     const struct hm_catalog_instance *instance)
-{
-    static const struct hm_addr clouds[] = {
-        /* besides 169.254.0.0/16, which the catalog drops */
-        {.family = 4, .ip = {100, 100, 100, 200}},                              /* Alibaba */
-        {.family = 4, .ip = {168, 63, 129, 16}},                                /* Azure */
-        {.family = 4, .ip = {192, 0, 0, 192}},                                  /* Oracle */
-        {.family = 6, .ip = {0xfd, 0, 0, 0xc1, [12] = 0xa9, 0xfe, 0xa9, 0xfe}}, /* Oracle */
-        {.family = 6, .ip = {0xfd, 0, 0x0e, 0xc2, [14] = 2, 0x54}},             /* AWS */
-        {.family = 6, .ip = {0xfd, 0, 0x0e, 0xc2, [15] = 0x23}},                /* AWS, in EKS */
-        {.family = 6, .ip = {0xfd, 0x20, 0, 0xce, [14] = 2, 0x54}},             /* Google */
-        {.family = 6, .ip = {0xfd, 0, 0, 0x42, [15] = 0x42}},                   /* Scaleway */
-        {.family = 6, .ip = {0xfd, 0, 0xa9, 0xfe, 0xa9, 0xfe, [15] = 1}}};      /* Akamai */
-    struct hm_addr led_to = hm_addr_embedded_ipv4(&instance->addr);
-    const struct hm_addr *addr = &led_to, *host = &instance->host->addr;
-    if (HM_FIND(clouds, HM_COUNT(clouds), cloud,
-                cloud->ip[0] == addr->ip[0] && hm_addr_same_ip(cloud, addr))) {
-        return true;
-    }
-    if (hm_addr_same_ip(&instance->addr, host) || is_here(builder, host)) {
-        return false;
-    }
-    if (is_here(builder, addr)) {
-        return true;
-    }
-    return HM_FIND(builder->links, builder->link_count, link,
-                   link->is_virtual && hm_addr_same_network(&link->addr, link->prefix_bits, addr) &&
-                       !hm_addr_same_network(&link->addr, link->prefix_bits, host));
-}
-
-static void record_refusal(struct hm_route_builder *builder, const struct hm_route_key *service,
-                           const struct hm_route_refusal *refusal)
-{
-    uint32_t at = hm_route_keys_find(&builder->refusing, service);
-    if (at != HM_INDEX_END) {
-        builder->refusals[at] = *refusal;
-    } else if (refusal->host.size) {
-        size_t count = builder->refusing.count;
-        HM_APPEND(builder->refusals, count) = *refusal;
-        hm_route_keys_add(&builder->refusing, service);
-    }
-}
-
-/* Removes the services whose addresses are no longer refused. */
-static void prune_refusals(struct hm_route_builder *builder)
-{
-    struct hm_route_keys services = builder->refusing;
-    struct hm_route_refusal *refusals = builder->refusals;
-    if (!HM_FIND(refusals, services.count, refusal, refusal->host.size == 0)) {
-        return;
-    }
-    builder->refusing = (struct hm_route_keys){0};
-    builder->refusals = NULL;
-    for (size_t i = 0; i < services.count; i++) {
-        record_refusal(builder, &services.items[i], &refusals[i]);
-    }
-    hm_route_keys_fini(&services);
-    hm_free(refusals);
-}
-
-struct hm_name hm_route_builder_refused(const struct hm_route_builder *builder)
-{
-    return builder->refusing.count ? builder->refusals[0].host : (struct hm_name){0};
-}
-
-bool hm_route_builder_refuses_working(const struct hm_route_builder *builder,
-                                      const struct hm_name *service)
-{
-    struct hm_route_key key;
-    if (!hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(service))) {
-        return false;
-    }
-    uint32_t at = hm_route_keys_find(&builder->refusing, &key);
-    return at != HM_INDEX_END && builder->refusals[at].has_working;
-}
-
 /* ---- a batch ---- */
 
 /* The last declaration that was decoded. Many consecutive names share a wildcard. */
@@ -215,6 +149,7 @@ struct batch {
     struct hm_failure_cache *known;
     hm_ms now;
     size_t work;
+    size_t large_work; /* the part of `work` that rebuilds of large services have taken */
     bool has_declarations;
     bool has_wildcards; /* among the declarations */
     struct declaration_cache *cache;
@@ -249,14 +184,14 @@ struct variant {
     const struct hm_service *config;
     bool is_backup;
     bool is_container;
-    bool is_refused;       /* the instances are not endpoints; see is_inner */
+    bool is_refused;       /* the instances are not endpoints; see hm_is_inner_address */
     bool is_unprotected;   /* likewise, because they need an allowlist that no name has */
     unsigned required;     /* see hm_instance_scope */
     struct hm_bytes sites; /* the ids of the virtual hosts */
     const uint64_t *tags;  /* the pool of each label in config->tags */
 };
 
-/* A service that is being rebuilt. */
+/* A service that is being rebuilt, or the part of it that a splice encodes. */
 struct service {
     struct batch *batch;
     struct hm_route_draft draft;
@@ -265,6 +200,8 @@ struct service {
     bool is_declared;       /* a declared site or route names the service */
     struct hm_route_refusal refusal;
     struct hm_rules_draft rules;
+    unsigned required;                /* the traits that any endpoint so far requires */
+    struct hm_changed_hosts decisive; /* see large_services.h */
     struct hm_arena arena;
 };
 
@@ -318,12 +255,27 @@ static void add_variant_rules(struct service *service, struct variant *variant)
     }
 }
 
+static void add_decisive_host(struct service *service, const struct hm_name *host)
+{
+    hm_changed_hosts_add(&service->decisive, hm_name_bytes(host));
+}
+
+/* Returns a value that changes when an instance adds to the rules. Their text only grows. */
+static uint64_t hash_rules(const struct hm_rules_draft *rules)
+{
+    uint64_t hash = 2 * rules->text.size + rules->has_unlisted_https;
+    HM_EACH(rules->settings.items, rules->settings.count, setting) {
+        hash = hm_hash(hash, hm_bytes_of_text(setting->tag));
+    }
+    return hash;
+}
+
 static const struct variant *find_variant(struct service *service,
                                           const struct hm_catalog_instance *instance)
 {
     const struct hm_service *config = instance->service;
     struct variant *variant = &service->variant;
-    bool is_refused = is_inner(service->batch->builder, instance);
+    bool is_refused = hm_is_inner_address(service->batch->builder, instance);
     if (variant->config && variant->is_refused == is_refused &&
         has_same_settings(variant->config, config)) {
         return variant;
@@ -344,8 +296,12 @@ static const struct variant *find_variant(struct service *service,
         .required = hm_service_scope(config, service->is_declared).required,
         .sites = {(const uint8_t *)sites, config->vhosts_count * sizeof *sites},
         .tags = tags};
+    const uint64_t rules_before = hash_rules(&service->rules);
     if (!is_refused) {
         add_variant_rules(service, variant);
+    }
+    if (hash_rules(&service->rules) != rules_before) {
+        add_decisive_host(service, &instance->host->name);
     }
     return variant;
 }
@@ -376,6 +332,7 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
     const struct variant *variant = find_variant(service, instance);
     service->batch->work++;
     if (variant->is_refused) {
+        add_decisive_host(service, &instance->host->name);
         service->refusal.host = instance->host->name;
         service->refusal.has_working |=
             instance->served && instance->healthy && !instance->host->braked;
@@ -407,8 +364,17 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
     endpoint.is_located = hm_location_of_tags(host.tags, host.tag_count, &endpoint.location);
     if (service->name.size == 0) {
         service->name = instance->service->name;
+        add_decisive_host(service, &endpoint.host);
+    }
+    if (variant->required & ~service->required) {
+        service->required |= variant->required;
+        add_decisive_host(service, &endpoint.host);
     }
     hm_route_draft_add(&service->draft, &endpoint, variant->tags, variant->config->tags_count);
+    if (service->draft.replaced_host.size) {
+        add_decisive_host(service, &service->draft.replaced_host);
+        add_decisive_host(service, &endpoint.host);
+    }
 }
 
 /* ---- the route of a service ---- */
@@ -457,9 +423,10 @@ static void add_pause(struct service *service, const struct hm_name *name)
     }
 }
 
-/* Leaves `out` empty if the service has no endpoint, no guards and no pause. */
+/* Builds the route from the instances of `hosts`; for nullptr, from all instances. Leaves `out`
+ * empty if the service has no endpoint, no guards and no pause. */
 static void make_service(struct service *service, const struct hm_route_key *key,
-                         struct hm_buf *out)
+                         const struct hm_changed_hosts *hosts, struct hm_buf *out)
 {
     const struct batch *batch = service->batch;
     struct hm_name name;
@@ -473,7 +440,13 @@ static void make_service(struct service *service, const struct hm_route_key *key
         add_declared_allowlists(service, &name);
         service->draft.guards = hm_guard_cache_find(&batch->builder->guards, batch->records, &name);
     }
-    hm_catalog_instances(batch->catalog, &name, add_instance, service);
+    if (hosts) {
+        HM_EACH(hosts->names, hosts->count, host) {
+            hm_catalog_announced_instances(batch->catalog, &name, host, add_instance, service);
+        }
+    } else {
+        hm_catalog_instances(batch->catalog, &name, add_instance, service);
+    }
     service->draft.rules = hm_rules_draft_end(&service->rules);
     if (service->draft.count) {
         hm_route_put_service(out, &service->name, &service->draft);
@@ -659,15 +632,18 @@ static bool have_same_rules(const struct hm_route *a, const struct hm_route *b)
            hm_route_traits(a) == hm_route_traits(b) && hm_route_marks(a) == hm_route_marks(b);
 }
 
-/* Replaces the route `before` with `route`, or removes it if `route` is empty. */
+/* Replaces the route `before` with `route`, or removes it if `route` is empty. After a splice,
+ * `part` has all endpoints that may have changed. Otherwise it is nullptr. */
 static void publish_route(struct batch *batch, const struct hm_route_key *key,
-                          const struct hm_route *before, struct hm_bytes route)
+                          const struct hm_route *before, struct hm_bytes route,
+                          const struct hm_route *part)
 {
     struct hm_route after = {0};
     (void)!hm_route_open(&after, route);
     batch->work += ROUTE_WORK;
     if (batch->known && key->kind == HM_ROUTE_SERVICE) {
-        hm_balance_changed(batch->known, key->hash, before, &after, batch->now);
+        hm_balance_changed_part(batch->known, key->hash, before, &after, part ? part : &after,
+                                batch->now);
     } else if (batch->known && before->data && after.data) {
         wait_for_new_service(batch->writer->table, before, &after, batch->known, batch->now);
     }
@@ -696,33 +672,90 @@ static void publish_site(struct batch *batch, struct hm_route_key key)
         add_name(batch->builder, HM_ROUTE_SERVICE, hm_name_bytes(&previous));
         add_name(batch->builder, HM_ROUTE_SERVICE, hm_name_bytes(&service));
     }
-    publish_route(batch, &key, &before, hm_buf_view(&route));
+    publish_route(batch, &key, &before, hm_buf_view(&route), nullptr);
 }
 
 static void publish_peers(struct batch *batch, const struct hm_route_key *key)
 {
+    struct hm_route_builder *builder = batch->builder;
     HM_LOCAL(hm_buf, route);
-    if (hm_text_is((struct hm_bytes){key->name, key->size}, HM_ROLE_HOST)) {
-        hm_public_hosts_put(&route, batch->view);
+    const bool is_hosts = hm_text_is((struct hm_bytes){key->name, key->size}, HM_ROLE_HOST);
+    if (!is_hosts) {
+        hm_admitted_peers_put(&route, batch->view, builder->links, builder->link_count);
+    } else if (hm_public_hosts_update(&builder->public_hosts, batch->view)) {
+        hm_public_hosts_put(&route, builder->public_hosts);
     } else {
-        hm_admitted_peers_put(&route, batch->view, batch->builder->links,
-                              batch->builder->link_count);
+        return;
     }
     const struct hm_route before = find_route(batch->writer->table, key);
-    publish_route(batch, key, &before, hm_buf_view(&route));
+    publish_route(batch, key, &before, hm_buf_view(&route), nullptr);
+    if (is_hosts && hm_route_keys_find(&builder->failed, key) != HM_INDEX_END) {
+        hm_public_hosts_free(&builder->public_hosts); /* so that the retry writes the route */
+    }
+}
+
+static void free_service(struct service *service)
+{
+    hm_route_draft_fini(&service->draft);
+    hm_rules_draft_fini(&service->rules);
+    hm_changed_hosts_fini(&service->decisive);
+    hm_arena_fini(&service->arena);
+}
+
+/* Returns false, and publishes nothing, if the service must be rebuilt. */
+static bool splice_service(struct batch *batch, const struct hm_route_key *key,
+                           const struct hm_route *before)
+{
+    struct hm_large_service *large = hm_large_services_find(batch->builder->large, key);
+    HM_LOCAL(hm_changed_hosts, hosts);
+    if (!large || before->endpoint_count < hm_splice_instances_min() ||
+        !hm_large_service_list_hosts(large, &batch->view->records, &hosts)) {
+        return false;
+    }
+    HM_AUTO(free_service) struct service service = {.batch = batch};
+    HM_LOCAL(hm_buf, bytes);
+    struct hm_route part;
+    struct hm_buf *route = &batch->builder->large->route;
+    make_service(&service, key, &hosts, &bytes);
+    if (!hm_route_open(&part, hm_buf_view(&bytes)) ||
+        !hm_route_splice(&large->splicer, before, &part, &hosts, route)) {
+        return false;
+    }
+    batch->work += before->endpoint_count / COPIES_PER_WORK;
+    publish_route(batch, key, before, hm_buf_view(route), &part);
+    hm_route_refusals_record(batch->builder, key, &service.refusal);
+    hm_large_service_note_splice(large, &service.decisive);
+    return true;
 }
 
 static void publish_service(struct batch *batch, const struct hm_route_key *key)
 {
-    struct service service = {.batch = batch};
+    const struct hm_route before = find_route(batch->writer->table, key);
+    if (splice_service(batch, key, &before)) {
+        return;
+    }
+    const size_t work_before = batch->work;
+    HM_AUTO(free_service) struct service service = {.batch = batch};
     HM_LOCAL(hm_buf, route);
-    make_service(&service, key, &route);
-    struct hm_route before = find_route(batch->writer->table, key);
-    publish_route(batch, key, &before, hm_buf_view(&route));
-    record_refusal(batch->builder, key, &service.refusal);
-    hm_route_draft_fini(&service.draft);
-    hm_rules_draft_fini(&service.rules);
-    hm_arena_fini(&service.arena);
+    make_service(&service, key, nullptr, &route);
+    publish_route(batch, key, &before, hm_buf_view(&route), nullptr);
+    hm_route_refusals_record(batch->builder, key, &service.refusal);
+    hm_large_services_remove(batch->builder->large, key);
+    if (service.draft.count < hm_splice_instances_min()) {
+        return;
+    }
+    hm_large_services_add(&batch->builder->large, key, hm_buf_view(&route), &batch->view->records,
+                          &service.decisive);
+    if (batch->work - work_before >= LARGE_REBUILD_WORK) {
+        batch->large_work += batch->work - work_before;
+    }
+}
+
+static bool is_paused(const struct hm_route_builder *builder, const struct hm_route_key *key,
+                      hm_ms now)
+{
+    return now < builder->large_pause_until_us / 1000 &&
+           hm_large_services_find(builder->large, key);
 }
 
 /* Publishes outdated services up to the limit of work, and leaves the others in `outdated`. */
@@ -730,6 +763,8 @@ static void publish_services(struct batch *batch)
 {
     struct hm_route_keys *outdated = &batch->builder->outdated;
     struct hm_route_keys remaining = {0};
+    const bool has_other_work =
+        HM_FIND(outdated->items, outdated->count, key, !is_paused(batch->builder, key, batch->now));
     size_t largest = 0;
     size_t work_max = batch->work + HM_ROUTE_BUILDER_BATCH_WORK;
     HM_EACH(outdated->items, outdated->count, key) {
@@ -737,7 +772,8 @@ static void publish_services(struct batch *batch)
             continue;
         }
         size_t work_before = batch->work;
-        if (batch->work - largest < work_max) {
+        bool is_deferred = has_other_work && is_paused(batch->builder, key, batch->now);
+        if (!is_deferred && batch->work - largest < work_max) {
             publish_service(batch, key);
         } else {
             hm_route_keys_add(&remaining, key);
@@ -755,6 +791,8 @@ static void add_due_routes(struct hm_route_builder *builder, const struct hm_tab
     if (builder->all) {
         builder->all = false;
         hm_guard_cache_fini(&builder->guards);
+        hm_large_services_free(&builder->large);
+        hm_public_hosts_free(&builder->public_hosts);
         add_all(builder, table, catalog, records);
     }
     if (builder->has_new_pauses) {
@@ -800,9 +838,11 @@ size_t hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writ
     }
     publish_services(&batch);
     builder->is_behind = builder->outdated.count > 0;
-    builder->pause_until_us =
-        hm_max(builder->pause_until_us, now * 1000) + batch.work * PAUSE_US_PER_WORK;
-    prune_refusals(builder);
+    builder->pause_until_us = hm_max(builder->pause_until_us, now * 1000) +
+                              (batch.work - batch.large_work) * PAUSE_US_PER_WORK;
+    builder->large_pause_until_us =
+        hm_max(builder->large_pause_until_us, now * 1000) + batch.large_work * PAUSE_US_PER_WORK;
+    hm_route_refusals_prune(builder);
     hm_arena_fini(&cache.arena);
     return batch.work;
 }
@@ -823,6 +863,13 @@ bool hm_route_builder_has_published(const struct hm_route_builder *builder,
 
 hm_ms hm_route_builder_due_at(const struct hm_route_builder *builder)
 {
+    const struct hm_route_keys *outdated = &builder->outdated;
+    const bool has_only_large_services = !builder->all && outdated->count > 0 &&
+                                         !HM_FIND(outdated->items, outdated->count, key,
+                                                  !hm_large_services_find(builder->large, key));
+    if (has_only_large_services) {
+        return hm_max(builder->pause_until_us, builder->large_pause_until_us) / 1000;
+    }
     return builder->pause_until_us / 1000;
 }
 
@@ -839,5 +886,7 @@ void hm_route_builder_fini(struct hm_route_builder *builder)
     hm_route_keys_fini(&builder->refusing);
     hm_guard_cache_fini(&builder->guards);
     hm_free(builder->refusals);
+    hm_large_services_free(&builder->large);
+    hm_public_hosts_free(&builder->public_hosts);
     *builder = (struct hm_route_builder){0};
 }

@@ -40,6 +40,9 @@ struct hm_route_builder {
     size_t link_count;
     /* Replaces the cluster's rules; may be nullptr. Set `all` when it changes. */
     const struct hm_kept_rules *kept;
+    struct hm_large_services *large;      /* may be nullptr */
+    uint64_t large_pause_until_us;        /* the pause after rebuilds of large services */
+    struct hm_public_hosts *public_hosts; /* may be nullptr */
 };
 
 void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
@@ -53,7 +56,8 @@ bool hm_route_builder_has_published(const struct hm_route_builder *builder,
                                     const struct hm_name *service);
 
 /* Returns the earliest time for the next batch. A large batch is followed by a pause, in which the
- * node collects further changes instead of rebuilding a service for each of them. */
+ * node collects further changes instead of rebuilding a service for each of them. The pause
+ * after the rebuild of a large service delays only large services. */
 hm_ms hm_route_builder_due_at(const struct hm_route_builder *builder);
 
 /* Delays the next batch by a few milliseconds. */

@@ -3,44 +3,11 @@
 #include "core/base/hash.h"
 #include "ngx_hivemind/routing/table/endpoint_index_writer.h"
 #include "ngx_hivemind/routing/table/radix_sort.h"
+#include "ngx_hivemind/routing/table/route_layout.h"
 
 #include <ctype.h>
 #include <endian.h>
 #include <string.h>
-
-/* A route consists of 32-bit words in native byte order (neither memory nor file leave the
- * machine), followed by text: its name, the service of a virtual host, its rules, and the hosts of
- * the endpoints; of a certificate its text. Zeros fill the last word. The guards of a service
- * follow the NUL after its rules, where release 2.1 does not look. They begin with a newline,
- * unlike a host.
- *
- * A service's route ends with its index, whose offset takes the place of a virtual host's service.
- * `has_other_sites` is never read. The bit remains because the saved tables of releases 2.0 and 2.1
- * have it, and their format is unchanged. */
-enum { WORD = 4 };
-
-enum route_word {
-    ROUTE_CHECKSUM, /* CRC-32C of everything after this word */
-    ROUTE_SIZE,     /* bytes of the whole route */
-    ROUTE_KIND,     /* kind, gone << 8, size of the name << 16, of the service << 24 */
-    ROUTE_COUNTS,
-    ROUTE_WEIGHTS = ROUTE_COUNTS + HM_TABLE_STATES,
-    ROUTE_TRAITS = ROUTE_WEIGHTS, /* of a virtual host, which has no endpoints */
-    ROUTE_WORDS = ROUTE_WEIGHTS + HM_TABLE_STATES
-};
-
-enum endpoint_word {
-    ENDPOINT_IP,       /* the IP address: four words in network byte order */
-    ENDPOINT_PORT = 4, /* port, family << 16, removed << 20, located << 21,
-                          unseen << 22, sites << 23, state << 24 */
-    ENDPOINT_WEIGHT,   /* weight, failing << 16, backup << 17, timed out << 18, local << 19,
-                          required << 20, unresponsive << 23, has a boot << 24 */
-    ENDPOINT_BOOT,     /* without that flag: a value that release 2.1 writes, but never reads */
-    ENDPOINT_HOST, /* offset of the name within the route, followed by the optional location and the
-                      sites: size << 1 | has_other_sites, then the ids */
-    ENDPOINT_HOST_SIZE,
-    ENDPOINT_WORDS
-};
 
 const char *hm_table_state_name(enum hm_table_state state)
 {
@@ -107,6 +74,7 @@ struct hm_route_draft_endpoint {
 void hm_route_draft_add(struct hm_route_draft *draft, const struct hm_table_endpoint *endpoint,
                         const uint64_t *tags, uint32_t tag_count)
 {
+    draft->replaced_host.size = 0;
     HM_ASSERT((unsigned)endpoint->state < HM_TABLE_STATES);
     if (hm_addr_is_none(&endpoint->addr) || endpoint->addr.port == 0) {
         return;
@@ -117,6 +85,8 @@ void hm_route_draft_add(struct hm_route_draft *draft, const struct hm_table_endp
                       hm_addr_equal(&draft->endpoints[slot].endpoint.addr, &endpoint->addr));
     if (found == HM_INDEX_END) {
         hm_index_add(&draft->by_addr, hash, (uint32_t)draft->count);
+    } else {
+        draft->replaced_host = draft->endpoints[found].endpoint.host;
     }
     struct hm_route_draft_endpoint *added = found == HM_INDEX_END
                                                 ? &HM_APPEND(draft->endpoints, draft->count)
@@ -178,9 +148,9 @@ static void end_words(const struct encoder *encoder)
 }
 
 static void put_endpoint(const struct encoder *encoder, size_t number,
-                         const struct hm_table_endpoint *endpoint, bool has_other_sites)
+                         const struct hm_table_endpoint *endpoint)
 {
-    uint32_t sites = (uint32_t)endpoint->sites.size << 1 | has_other_sites;
+    uint32_t sites = (uint32_t)endpoint->sites.size << 1;
     uint32_t host = put_text(encoder, endpoint->host.text, endpoint->host.size);
     put_text(encoder, &endpoint->location, endpoint->is_located ? sizeof endpoint->location : 0);
     put_text(encoder, &sites, sites ? sizeof sites : 0);
@@ -204,20 +174,8 @@ static void put_endpoint(const struct encoder *encoder, size_t number,
     ++*words_at(encoder, ROUTE_COUNTS + (size_t)endpoint->state);
 }
 
-static int compare_addrs(const struct hm_addr *a, const struct hm_addr *b)
-{
-    int ips = memcmp(a->ip, b->ip, sizeof a->ip);
-    if (ips != 0) {
-        return ips;
-    }
-    if (a->port != b->port) {
-        return a->port - b->port;
-    }
-    return a->family - b->family;
-}
-
 /* The parts of the order of endpoints, starting with the least significant part. Within a state,
- * the order is that of compare_addrs. */
+ * the order is that of hm_route_compare_addrs. */
 enum order_part { BY_PORT, BY_LOWER_IP, BY_UPPER_IP, BY_STATE, ORDER_PARTS };
 
 static void find_order_keys(const struct hm_table_endpoint *endpoint, uint64_t keys[ORDER_PARTS])
@@ -258,14 +216,11 @@ static void put_endpoints(const struct encoder *encoder, const struct hm_route_d
     uint32_t heaviest = draft->count > HM_TABLE_WEIGHT_MAX ? UINT32_MAX / (uint32_t)draft->count
                                                            : HM_TABLE_WEIGHT_MAX;
     HM_AUTO_FREE struct hm_sort_item *order = sort_endpoints(draft);
-    bool has_other_sites =
-        HM_FIND(draft->endpoints, draft->count, one,
-                !hm_bytes_equal(one->endpoint.sites, draft->endpoints->endpoint.sites));
     for (size_t i = 0; i < draft->count; i++) {
         const struct hm_route_draft_endpoint *next = &draft->endpoints[order[i].value];
         struct hm_table_endpoint endpoint = next->endpoint;
         endpoint.weight = hm_min(endpoint.weight, heaviest);
-        put_endpoint(encoder, i, &endpoint, has_other_sites);
+        put_endpoint(encoder, i, &endpoint);
         indexed[i] = (struct hm_indexed_endpoint){.position = hm_hash_addr(&endpoint.addr),
                                                   .cookie = hm_endpoint_cookie(&endpoint),
                                                   .weight = endpoint.weight,
@@ -528,7 +483,7 @@ bool hm_route_find(const struct hm_route *route, const struct hm_addr *addr,
             if (!hm_route_endpoint(route, middle, out)) {
                 return false;
             }
-            int order = compare_addrs(&out->addr, addr);
+            int order = hm_route_compare_addrs(&out->addr, addr);
             if (order == 0) {
                 return true;
             }

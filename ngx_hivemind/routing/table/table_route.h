@@ -104,6 +104,8 @@ struct hm_route_draft {
     struct hm_bytes guards;             /* see core/sites/service_guards.h; not owned */
     const struct hm_pool_share *shares; /* the service's traffic split; not owned */
     uint32_t share_count;
+    /* The host of the endpoint that the last hm_route_draft_add has replaced; size 0: none. */
+    struct hm_name replaced_host;
 };
 
 /* Adds an endpoint, or replaces the one with the same address. Clamps the weight to its range.

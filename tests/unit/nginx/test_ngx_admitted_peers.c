@@ -182,4 +182,24 @@ TEST(the_public_hosts_follow_the_members_and_open_no_block, set_up, tear_down)
     change_member(fixture, 3, "host", nullptr);
     assert_false(lists_host(fixture, hosts[2]));
     assert_true(lists_host(fixture, hosts[3]));
+
+    change_member(fixture, 6, "host", hosts[3]);
+    assert_true(lists_host(fixture, hosts[3]));
+    change_member(fixture, 4, "host", nullptr);
+    assert_true(lists_host(fixture, hosts[3]));
+    change_member(fixture, 6, "host", "10.0.0.6");
+    assert_false(lists_host(fixture, hosts[3]));
+}
+
+TEST(a_change_of_one_host_reads_no_other_member, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    change_member(fixture, 1, "host", "203.0.113.1");
+    assert_true(lists_host(fixture, "203.0.113.1"));
+    assert_true(hm_members_remove(&fixture->view.members, &(struct hm_id){{1}}));
+    change_member(fixture, 2, "host", "203.0.113.2");
+    assert_true(lists_host(fixture, "203.0.113.2"));
+    assert_true(lists_host(fixture, "203.0.113.1"));
+    fixture->builder.all = true;
+    assert_false(lists_host(fixture, "203.0.113.1"));
 }
