@@ -54,6 +54,14 @@ endif
 # A real leader with the dns role and thousands of hosts.
 large_cluster = declare_dependency(dependencies: [dns, node, io],
   link_with: static_library('large_cluster', 'unit/dns/large_cluster.c', dependencies: [dns, node, io]))
+# Compares splices with rebuilds, counts them, and lowers their threshold.
+splice_oracle = declare_dependency(dependencies: [dns, ngx_table],
+  link_args: '-Wl,--wrap=hm_splice_instances_min,--wrap=hm_dns_writer_edit,--wrap=hm_route_splice',
+  link_whole: static_library('splice_oracle', 'splice_oracle.c', dependencies: [dns, ngx_table]))
+# The routes of nginx for the catalog of a large cluster.
+large_cluster_routes = declare_dependency(dependencies: [large_cluster, splice_oracle],
+  link_args: '-Wl,--wrap=hm_modules_catalog_changed',
+  link_whole: static_library('large_cluster_routes', 'unit/dns/large_cluster_routes.c', dependencies: [large_cluster, ngx_table]))
 wire_random = declare_dependency(dependencies: crypto,
   link_with: static_library('hm_wire_random', 'unit/message_generate.c', dependencies: wire, build_by_default: false))
 module_fixture = files('unit/module_fixture.c') # a simulated node for the unit test of one module

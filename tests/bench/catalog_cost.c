@@ -1,21 +1,24 @@
 /* Measures the CPU time that changes of hosts cost a leader with the dns role, in one process and
  * without a network (tests/unit/dns/large_cluster.h). The times include the work of the map writer,
- * which a daemon does in a separate thread.
+ * which a daemon does in a separate thread. Only the rows that name nginx include routes.
  *
  *   catalog_cost [hosts=10000] [services=17] [web=1] [tags=0] [unique_tags=0] [addresses=0]
- *                [vhosts=0] [nginx=0] [changes=20] [zone=OPTIONS]
+ *                [vhosts=0] [nginx=0] [changes=20] [splice_from=256] [zone=OPTIONS]
  *
- * OPTIONS are YAML settings of the zone, such as "compat: consul". */
+ * OPTIONS are YAML settings of the zone, such as "compat: consul". Services with fewer instances
+ * than `splice_from` are rebuilt at each change. */
 #include "core/base/memory.h"
 #include "core/base/random.h"
 #include "core/io/os/text_file.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/modules.h"
-#include "tests/unit/dns/large_cluster.h"
+#include "tests/splice_oracle.h"
+#include "tests/unit/dns/large_cluster_routes.h"
 
 #include <hivemind/sites.h>
 #include <hivemind/system.h>
 
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -82,6 +85,35 @@ static void measure_changes(struct bench *bench, const char *label, uint32_t fir
         large_cluster_settle(&bench->cluster);
     }
     report_step(bench, label, 2 * count);
+}
+
+/* Suspects a host, and refutes the suspicion. These changes involve no log entry. */
+static void measure_splices(struct bench *bench, uint32_t count)
+{
+    struct large_cluster *cluster = &bench->cluster;
+    struct large_cluster_routes *routes = large_cluster_routes_new();
+    uint64_t dns_us = 0;
+    uint64_t nginx_us = 0;
+    struct hm_id id;
+    large_cluster_routes_publish(routes, cluster);
+    for (uint32_t i = 0; i < 2 * count; i++) {
+        if (i % 2 == 0) {
+            id = large_cluster_id((uint32_t)hm_random_below(&bench->random, bench->hosts));
+        }
+        urcu_qsbr_barrier(); /* as between real changes, the replaced records are freed */
+        const uint64_t start_us = hm_thread_cpu_us();
+        hm_catalog_suspect(cluster->node->catalog, &id, i % 2 ? 0 : HM_NEVER);
+        large_cluster_settle(cluster);
+        const uint64_t between_us = hm_thread_cpu_us();
+        large_cluster_routes_publish(routes, cluster);
+        dns_us += between_us - start_us;
+        nginx_us += hm_thread_cpu_us() - between_us;
+    }
+    printf("%-34s %10.3f ms\n", "a host is suspected, on DNS", (double)dns_us / 2000 / count);
+    printf("%-34s %10.3f ms\n", "a host is suspected, on nginx", (double)nginx_us / 2000 / count);
+    large_cluster_routes_free(routes);
+    cluster->longest_turn_us = 0;
+    bench->start_us = hm_thread_cpu_us();
 }
 
 static void measure_failure(struct bench *bench, uint32_t count)
@@ -155,6 +187,8 @@ int main(int, char **arguments)
                                      .has_addresses = read_number(arguments, "addresses", "0"),
                                      .vhosts = read_number(arguments, "vhosts", "0")};
     uint32_t changes = read_number(arguments, "changes", "20");
+    splice_oracle.instances_min = read_number(arguments, "splice_from", "0");
+    (void)mallopt(M_MMAP_THRESHOLD, 256 << 10); /* as in `hivemind run` */
     hm_random_init(&bench.random, 1);
     hm_buf_printf(&zones, "[{name: " LARGE_CLUSTER_ZONE ", %s}]",
                   find_argument(arguments, "zone", ""));
@@ -164,9 +198,12 @@ int main(int, char **arguments)
     large_cluster_grow(&bench.cluster, 0, bench.hosts);
     report_step(&bench, "all hosts join", 1);
     report_memory();
-    measure_changes(&bench, "one change of a service of 20", shape->web, shape->services,
-                    5 * changes);
+    if (shape->services > shape->web) {
+        measure_changes(&bench, "one change of a service of 20", shape->web, shape->services,
+                        5 * changes);
+    }
     measure_changes(&bench, "one change of web", 0, shape->web, changes);
+    measure_splices(&bench, changes);
     measure_failure(&bench, hm_min(RACK_HOSTS, bench.hosts / 10));
     measure_failure(&bench, bench.hosts / 3);
     report_memory();

@@ -2,7 +2,8 @@
 
 The parts:
   simulated  whole nodes in one process, with the real answer builder and the real route builder. All scenarios run at
-             the largest size. The other sizes measure only the costs, for the growth and for the plot.
+             the largest size. The other sizes measure only the costs, for the growth and for the plot, and
+             100 machines also run `steady`.
   memory     real processes that load the catalog of the largest simulated cluster.
   real       real daemons, three control nodes with DNS, and nginx under requests. The same clusters are also simulated,
              so that the model can be compared with them.
@@ -149,8 +150,10 @@ def measure(options, results):
     costs = {"costs"} & set(options.scenarios)
     servers = ["--dns", options.servers, "--nginx", options.servers, "--slowdown", options.slowdown]
     if "simulated" in options.parts:
-        for size in options.sizes[:-1] if costs else []:
-            results["simulated"][size] = run_simulation(options, size, costs, *servers)
+        for size in options.sizes[:-1]:
+            scenarios = costs | ({"steady"} & set(options.scenarios) if size == BASE_SIZE else set())
+            if scenarios:
+                results["simulated"][size] = run_simulation(options, size, scenarios, *servers)
         size = options.sizes[-1]
         with tempfile.TemporaryDirectory(prefix="bench-fleet-", dir=BUILD) as exported:
             export = ["--export", exported] if "memory" in options.parts else []
@@ -193,8 +196,16 @@ def add_cost_goals(table, costs, base):
         table.add(f"CPU of a change to a service of 20, on {name}", costs[f"small_{group}_ms"], "ms", times=3 if base else None,
                   peer=base and f"{BASE_SIZE} machines", peer_value=base and base[f"small_{group}_ms"])
     for group, name in GROUPS.items():
-        table.add(f"CPU of a change to the service on every host, on {name}", costs[f"large_{group}_ms"], "ms", 10)
+        table.add(f"CPU of a change to the service on every host, on {name}", costs[f"large_{group}_ms"], "ms",
+                  10 if group == "leader" else 1)
     table.add("CPU of a join, on the leader", costs["join_leader_ms"], "ms", 10)
+
+
+def add_steady_costs(table, steady, base):
+    for group, name in GROUPS.items():
+        figure = f"{group}_ms_per_s"
+        table.add(f"CPU per second of steady changes, on {name}", steady[figure], "ms", times=2 if base else None,
+                  peer=base and f"{BASE_SIZE} machines", peer_value=base and base[figure])
 
 
 def goals_table(results):
@@ -206,14 +217,16 @@ def goals_table(results):
         if figure in simulated.get(scenario, {}):
             table.add(name, simulated[scenario][figure], unit, goal)
     add("steady", "latency_p50_ms", "a change reaches the last DNS server and nginx, p50", "ms")
-    add("steady", "latency_p99_ms", "a change reaches the last DNS server and nginx, p99", "ms", 100)
+    add("steady", "latency_p99_ms", "a change reaches the last DNS server and nginx, p99", "ms", 20)
     add("steady", "latency_max_ms", "a change reaches the last DNS server and nginx, max", "ms")
     add("steady", "committed_s", "the steady changes end: all are committed", "s")
     if latencies := [figures["latency_p99_ms"] for figures in simulated.values() if "latency_p99_ms" in figures]:
         table.add("a change reaches the last DNS server and nginx, p99 in the worst scenario", max(latencies), "ms")
+    base = results["simulated"].get(BASE_SIZE, {}) if size > BASE_SIZE else {}
     if "costs" in simulated:
-        base = results["simulated"].get(BASE_SIZE, {}).get("costs") if size > BASE_SIZE else None
-        add_cost_goals(table, simulated["costs"], base)
+        add_cost_goals(table, simulated["costs"], base.get("costs"))
+    if "steady" in simulated:
+        add_steady_costs(table, simulated["steady"], base.get("steady"))
     for scenario, name in ("steady", "steady changes"), ("snapshot", "steady changes and a snapshot"):
         if scenario in simulated:
             table.add(f"longest turn of an event loop during {name}", longest_turn_ms(simulated[scenario]), "ms", TURN_GOAL_MS)

@@ -1,6 +1,6 @@
 # Benchmark programs. No test runs them, but they are built so that they keep compiling.
 benches = [
-  executable('catalog_cost', 'catalog_cost.c', dependencies: [large_cluster]),
+  executable('catalog_cost', 'catalog_cost.c', dependencies: [large_cluster_routes]),
   executable('dns_hotpath', 'dns_hotpath.c', 'dns_services.c', dependencies: [dns]),
   executable('dns_serve', 'dns_serve.c', 'dns_services.c', dependencies: [dns, io]),
   executable('dns_load', 'dns_load.c', 'dns_services.c', dependencies: [dns]),

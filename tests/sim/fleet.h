@@ -91,6 +91,7 @@ struct fleet {
     size_t view_count;
     uint32_t *written; /* the services with `is_written` */
     size_t written_count;
+    uint64_t checked_splices; /* the sum of the splice oracle's counts after the last turn */
     struct fleet_change *changes;
     size_t change_count;
     uint32_t *last_change; /* by instance: index + 1 in `changes`; 0: none */
@@ -137,9 +138,11 @@ void fleet_log(const struct crowd_node *node, const char *format, ...)
 
 /* ---- fleet_nginx.c ---- */
 
+struct hm_route_builder;
 struct hm_table;
 extern const struct hm_module fleet_nginx_role;
 const struct hm_table *fleet_nginx_table(const struct crowd_node *node);
+const struct hm_route_builder *fleet_nginx_builder(const struct crowd_node *node);
 /* Does what nginx does on another thread after a turn: writes the table file. */
 void fleet_nginx_end_turn(const struct crowd_node *node);
 
@@ -150,7 +153,7 @@ void fleet_views_add(struct crowd_node *node, enum fleet_source source);
  * names. */
 void fleet_views_note_written(struct hm_bytes name);
 /* Reads the services that a turn of `node` has written. Records which changes the node now shows,
- * and counts the regressions. */
+ * and counts the regressions. A deterministic run also compares each splice with a rebuild. */
 void fleet_views_end_turn(struct crowd_node *node);
 /* Reads every service of every view. Fails the run if a view has changed unnoticed. The latency of
  * a change that a view still lacks ends now. */

@@ -1,6 +1,7 @@
 /* fleet: runs scenarios on a simulated fleet, and prints one line of JSON for each.
  * tests/bench/fleet.py compares the figures with the goals. */
 #include "tests/sim/fleet.h"
+#include "tests/splice_oracle.h"
 
 #include <getopt.h>
 #include <stdio.h>
@@ -23,7 +24,7 @@ static const char usage[] =
     "  --slowdown N     simulate CPUs that are N times slower (1)\n"
     "  --grace MS       the grace period of unresponsive members (8000)\n"
     "  --seed N         (1)\n"
-    "  --deterministic  charge fixed costs instead of measuring CPU time\n"
+    "  --deterministic  charge fixed costs instead of measuring CPU time, and check splices\n"
     "  --export DIR     write the keys and the started control nodes' data to DIR\n"
     "  --verbose        print the servers' logs, long turns and faults to the standard error\n"
     "The exit code is 1 if an oracle has found a fault, and 2 or more after any other error.\n"
@@ -169,6 +170,9 @@ int main(int argc, char **argv)
     struct crowd_costs costs = options.is_deterministic ? fixed_costs : fleet_calibrate();
     struct sim_world *world = &fleet.crowd.world;
     int code = 0;
+    if (options.is_deterministic) {
+        splice_oracle.instances_min = FLEET_SMALL_INSTANCES + 1; /* at least `web` */
+    }
     print_costs(&costs);
     fleet_init(&options, &costs);
     for (size_t i = 0; fleet_scenarios[i].name && !world->failed; i++) {

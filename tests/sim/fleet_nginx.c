@@ -110,6 +110,12 @@ const struct hm_table *fleet_nginx_table(const struct crowd_node *node)
     return &nginx->table;
 }
 
+const struct hm_route_builder *fleet_nginx_builder(const struct crowd_node *node)
+{
+    const struct nginx *nginx = node->node->modules[0].state;
+    return &nginx->builder;
+}
+
 static void publish_all(struct crowd_node *node)
 {
     publish_routes(&node->node->modules[0], crowd_now(node->crowd));

@@ -5,6 +5,7 @@
 #include "core/node/host/local_services.h"
 #include "tests/node_inside.h"
 #include "tests/sim/fleet.h"
+#include "tests/splice_oracle.h"
 
 #include <hivemind/system.h>
 
@@ -270,7 +271,13 @@ static void run_start(void)
 static void run_steady(void)
 {
     fleet_set_load(true);
-    run_for(STEADY_MS);
+    const struct splice_oracle before = splice_oracle;
+    const struct usage usage = measure_usage(NULL, 1, STEADY_MS);
+    for (enum group group = 0; group < HOST; group++) {
+        report(group_names[group], "_ms_per_s", usage.cpu_ms[group] * 1000 / STEADY_MS);
+    }
+    report("dns_splices", "", (double)(splice_oracle.dns_splices - before.dns_splices));
+    report("route_splices", "", (double)(splice_oracle.route_splices - before.route_splices));
     /* Pushed changes are served before their commit, so the latency can hide a backlog. */
     uint64_t began = fleet.crowd.world.now;
     settle();

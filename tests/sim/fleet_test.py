@@ -26,6 +26,13 @@ class Fleet(unittest.TestCase):
         for scenario, figure, goal in ("start", "served_s", 60), ("rack", "gone_s", 5), ("third", "gone_s", 15), ("rack", "removed_s", 15):
             self.assertTrue(0 < results[scenario][figure] <= goal, (scenario, results[scenario]))
 
+    def test_changes_of_the_large_service_are_spliced(self):
+        """A splice that differs from a rebuild fails every deterministic run."""
+        code, results = simulate(40, "start", "steady")
+        self.assertEqual(code, 0)
+        for figure in "dns_splices", "route_splices":
+            self.assertGreater(results["steady"][figure], 5, figure)
+
     def test_the_messages_of_servers_do_not_grow_with_the_cluster(self):
         small, large = (simulate(hosts, "start", "costs")[1]["costs"] for hosts in (40, 120))
         for figure in "idle_leader_ms", "small_messages", "small_leader_ms", "large_messages", "join_leader_ms":

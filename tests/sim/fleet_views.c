@@ -3,9 +3,10 @@
 #include "core/base/memory.h"
 #include "core/node/catalog/catalog.h"
 #include "dns_processor/role/subsystems.h"
-#include "ngx_hivemind/routing/table/table.h"
+#include "ngx_hivemind/routing/route_builder.h"
 #include "tests/node_inside.h"
 #include "tests/sim/fleet.h"
+#include "tests/splice_oracle.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -243,11 +244,46 @@ static void update_view(struct fleet_view *view)
     }
 }
 
+/* Returns false if the view differs from a rebuild of the service, although no change is pending.
+ */
+static bool equals_rebuild(const struct fleet_view *view, const struct hm_name *service)
+{
+    const struct crowd_node *node = view->node;
+    if (view->source == FLEET_ROUTES) {
+        const struct hm_route_builder *builder = fleet_nginx_builder(node);
+        return !hm_route_builder_has_published(builder, service) ||
+               splice_oracle_accepts_route(builder, fleet_nginx_table(node), node->node, service);
+    }
+    const struct hm_dns *dns = node->node->modules[node->config.module_count - 1].state;
+    char name[HM_DNS_NAME_MAX];
+    snprintf(name, sizeof name, view->source == FLEET_SRV ? "_%s._tcp.%s" : "%s.%s", service->text,
+             FLEET_ZONE);
+    return !dns->complete || !hm_dns_rebuild_queue_is_empty(&dns->synthesis.queue) ||
+           splice_oracle_accepts_name(dns->synthesis.build, name);
+}
+
+static void check_splices(const struct fleet_view *view)
+{
+    HM_EACH(fleet.written, fleet.written_count, service) {
+        const struct hm_name *name = &fleet.services[*service].name;
+        if (!equals_rebuild(view, name)) {
+            sim_fail(&fleet.crowd.world, "a splice of %s on %s differs from a rebuild", name->text,
+                     view->node->config.name.text);
+        }
+    }
+}
+
 void fleet_views_end_turn(struct crowd_node *node)
 {
+    const uint64_t splices = splice_oracle.dns_splices + splice_oracle.route_splices;
+    const bool checks_splices = fleet.options.is_deterministic && splices != fleet.checked_splices;
+    fleet.checked_splices = splices;
     HM_EACH(fleet.views, fleet.view_count, view) {
         if (view->node == node) {
             update_view(view);
+            if (checks_splices) {
+                check_splices(view);
+            }
         }
     }
     while (fleet.written_count) {

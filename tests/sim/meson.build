@@ -61,7 +61,7 @@ endforeach
 fleet = executable('fleet', 'fleet_cluster.c', 'fleet_costs.c', 'fleet_main.c', 'fleet_nginx.c', 'fleet_scenarios.c',
   'fleet_views.c', objects: sim.extract_objects('crowd.c', 'crowd_net.c', 'disk.c', 'signature_cache.c', 'world.c'),
   link_args: [sim_link, '-Wl,--wrap=hm_dns_map_put,--wrap=hm_dns_map_remove', '-lm'],
-  dependencies: [dns, modules, ngx_table, io, output])
+  dependencies: [dns, modules, ngx_table, io, output, splice_oracle])
 quick_tests += fleet
 test('sim_fleet', fleet, args: ['--deterministic', '--hosts', '40', '--dns', '1', '--nginx', '1', '--rate', '5'], suite: 'seeds',
   timeout: 240)

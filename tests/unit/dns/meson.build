@@ -1,10 +1,10 @@
 tsig_vectors = custom_target('tsig_vectors', output: 'tsig_vectors.h', capture: true,
   command: [find_program('tsig_vectors.py')])
 
-# The functions whose calls test_catalog_growth.c counts.
+# The functions that test_catalog_growth.c counts or replaces.
 counted_calls = []
 foreach function : ['hm_message_decode_only', 'hm_name_equal_nocase', 'hm_addr_same_ip', 'hm_index_next', 'memmem',
-                    'hm_dns_set_add', 'hm_dns_writer_put']
+                    'hm_dns_set_add', 'hm_dns_writer_put', 'hm_splice_instances_min']
   counted_calls += '-Wl,--wrap=' + function
 endforeach
 
@@ -32,6 +32,7 @@ unit_tests += [
   ['dns_zone_servers', files('test_dns_zone_servers.c'), [dns_node]],
   ['dnssec', files('test_dnssec.c', 'dnssec_zone.c'), [dns_fixture]],
   ['dnssec_nsec3', files('test_dnssec_nsec3.c', 'dnssec_zone.c'), [dns_fixture]],
+  ['splices', files('test_splices.c'), [large_cluster_routes]],
 ]
 if 'secondary' in dns_plugins and 'update' in dns_plugins
   unit_tests += [['dns_decoding', files('test_dns_decoding.c'), [dns]]]

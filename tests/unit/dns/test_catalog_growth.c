@@ -49,6 +49,13 @@ WRAP(names, void, hm_dns_writer_put,
       const struct hm_dns_set *sets, size_t count),
      (writer, put, sets, count))
 
+/* These tests measure rebuilds. For splices, see test_splices.c. */
+size_t __wrap_hm_splice_instances_min(void);
+size_t __wrap_hm_splice_instances_min(void)
+{
+    return SIZE_MAX;
+}
+
 static void start(struct large_cluster *cluster, const char *zones,
                   struct large_cluster_shape shape, uint32_t hosts)
 {
