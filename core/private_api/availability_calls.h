@@ -3,6 +3,7 @@
 #pragma once
 
 #include <hivemind/availability.h>
+#include <hivemind/committed.h>
 
 struct hm_service;
 struct hm_service_availability;
@@ -16,6 +17,10 @@ bool hm_module_is_unresponsive(const struct hm_module_ctx *ctx, struct hm_bytes 
 /* Iterates like hm_module_next_service, but skips most services whose instances are all healthy. */
 [[nodiscard]] const struct hm_name *hm_module_next_unwell_service(const struct hm_module_ctx *ctx,
                                                                   size_t *cursor);
+/* Like hm_module_instances, but only for the hosts with exactly this name. */
+void hm_module_announced_instances(const struct hm_module_ctx *ctx, const struct hm_name *service,
+                                   const struct hm_name *host, hm_module_instance_visitor *each,
+                                   void *context);
 /* Fills the empty `out` with the instances and the granted sites of a service, as if `split` were
  * its split (core/service/availability.h). The caller frees `out`. */
 void hm_module_evaluate_split(const struct hm_module_ctx *ctx, const struct hm_name *service,

@@ -316,6 +316,13 @@ const struct hm_name *hm_module_next_unwell_service(const struct hm_module_ctx *
     return hm_module_next_service(ctx, cursor);
 }
 
+/* No service of this node is large enough for a splice. */
+void hm_module_announced_instances(const struct hm_module_ctx *, const struct hm_name *,
+                                   const struct hm_name *, hm_module_instance_visitor *, void *)
+{
+    HM_ASSERT(false);
+}
+
 void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *service,
                          void (*each)(void *context, const struct hm_module_instance *instance),
                          void *context)
