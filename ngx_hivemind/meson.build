@@ -57,6 +57,7 @@ nginx_http_names = nginx_both_names + [
   'http/servers/header_buffers.c',
   'http/servers/relay_servers.c',
   'http/servers/server_selection.c',
+  'http/servers/zone_wildcards.c',
   'http/site_steps/allowlist.c',
   'http/site_steps/denylist.c',
   'http/site_steps/guards.c',

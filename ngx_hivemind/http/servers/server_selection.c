@@ -3,6 +3,7 @@
 #include "ngx_hivemind/common/site_lookup.h"
 #include "ngx_hivemind/http/request/location_settings.h"
 #include "ngx_hivemind/http/servers/certificate_selection.h"
+#include "ngx_hivemind/http/servers/zone_wildcards.h"
 #include "ngx_hivemind/protocol/local_config.h"
 
 static const ngx_str_t sites_name = ngx_string("hivemind.sites");
@@ -223,6 +224,9 @@ ngx_int_t ngx_http_hivemind_add_server_selection(ngx_conf_t *cf, ngx_http_core_m
     }
     *handler = choose_by_host;
     order_servers(core);
+    if (ngx_http_hivemind_use_zone_wildcards(cf, core) != NGX_OK) {
+        return NGX_ERROR;
+    }
 #if (NGX_HTTP_SSL)
     return follow_tls_names(cf, core);
 #else
