@@ -275,22 +275,34 @@ bool hm_certificate_find(const struct hm_table *table, enum hm_route_kind kind,
     return false;
 }
 
-uint64_t hm_certificate_choose(const struct hm_table *table, struct hm_bytes site,
-                               struct hm_buf *text)
+uint64_t hm_certificate_choose_with(const struct hm_table *table, struct hm_bytes site,
+                                    struct hm_buf *text, hm_certificate_expiry_reader *read_expiry)
 {
     HM_LOCAL(hm_buf, above);
-    struct hm_certificate_details details;
     const uint8_t *dot = memchr(site.data, '.', site.size);
     bool found = hm_certificate_find(table, HM_ROUTE_CERTIFICATE, site, text);
-    uint64_t until = found ? hm_certificate_details(hm_buf_view(text), &details) : 0;
+    uint64_t until = found ? read_expiry(hm_buf_view(text)) : 0;
     if (until && until <= hm_wall_ms() && dot && site.data[0] != '*') {
         HM_LOCAL_KEY(wildcard);
         hm_buf_printf(&above, "*%.*s", (int)(site.data + site.size - dot), (const char *)dot);
-        uint64_t longer = hm_certificate_choose(table, hm_buf_view(&above), &wildcard);
+        uint64_t longer =
+            hm_certificate_choose_with(table, hm_buf_view(&above), &wildcard, read_expiry);
         if (longer > until) {
             hm_buf_set(text, hm_buf_view(&wildcard));
             until = longer;
         }
     }
     return until;
+}
+
+static uint64_t decode_expiry(struct hm_bytes text)
+{
+    struct hm_certificate_details details;
+    return hm_certificate_details(text, &details);
+}
+
+uint64_t hm_certificate_choose(const struct hm_table *table, struct hm_bytes site,
+                               struct hm_buf *text)
+{
+    return hm_certificate_choose_with(table, site, text, decode_expiry);
 }

@@ -67,3 +67,9 @@ HM_MUST_USE bool hm_certificate_find(const struct hm_table *table, enum hm_route
  * for the parent domain. Returns the expiry time in Unix ms, or 0 if there is no certificate. */
 HM_MUST_USE uint64_t hm_certificate_choose(const struct hm_table *table, struct hm_bytes site,
                                            struct hm_buf *text);
+/* Returns the `until_ms` of hm_certificate_details. */
+typedef uint64_t hm_certificate_expiry_reader(struct hm_bytes text);
+/* Like hm_certificate_choose, for a caller that caches the expiry times. */
+[[nodiscard]] uint64_t hm_certificate_choose_with(const struct hm_table *table,
+                                                  struct hm_bytes site, struct hm_buf *text,
+                                                  hm_certificate_expiry_reader *read_expiry);

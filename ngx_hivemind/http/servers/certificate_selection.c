@@ -10,6 +10,10 @@
 
 #include "ngx_hivemind/https/certificate.h"
 
+/* OpenSSL's default. One ticket is enough, because a client that resumes a session gets the next
+ * ticket. */
+static constexpr size_t DEFAULT_TICKET_COUNT = 2;
+
 /* More than a cluster can have, so only replaced and removed certificates are evicted. */
 #define CACHED_CERTIFICATES_MAX 1024u
 
@@ -20,10 +24,13 @@ static struct {
         uint64_t hash;
         uint64_t last_use;                 /* a value of `use_count` */
         struct hm_buf text;                /* includes the private key */
+        uint64_t until_ms;                 /* see hm_certificate_details */
+        bool is_parsed;                    /* a handshake has needed `certificate` */
         struct hm_certificate certificate; /* all zero: the text is invalid */
     } entries[CACHED_CERTIFICATES_MAX];
     size_t count;
     uint64_t use_count;
+    struct cached_certificate *last; /* the entry that was used last, or NULL */
 } cache;
 
 /* The fallback certificate, for clients without SNI and sites without a certificate. The master
@@ -48,27 +55,54 @@ static struct cached_certificate *allocate_entry(void)
     return oldest;
 }
 
-/* Returns NULL if the text is invalid. The result is valid until the next call. */
-static const struct hm_certificate *parse_certificate(struct hm_bytes text, struct hm_bytes name,
-                                                      ngx_log_t *log)
+/* The result is valid until the next call. */
+static struct cached_certificate *obtain_entry(struct hm_bytes text)
 {
+    if (cache.last && hm_bytes_equal(hm_buf_view(&cache.last->text), text)) {
+        return cache.last;
+    }
     uint64_t hash = hm_hash(0, text);
     struct cached_certificate *found =
         HM_FIND(cache.entries, cache.count, entry,
                 entry->hash == hash && hm_bytes_equal(hm_buf_view(&entry->text), text));
     if (!found) {
-        HM_LOCAL(hm_buf, why);
+        struct hm_certificate_details details;
         found = allocate_entry();
         found->hash = hash;
+        found->until_ms = hm_certificate_details(text, &details);
         hm_buf_set(&found->text, text);
-        if (hm_certificate_read(text, &found->certificate, &why) != HM_OK) {
+    }
+    found->last_use = ++cache.use_count;
+    cache.last = found;
+    return found;
+}
+
+static uint64_t read_cached_expiry(struct hm_bytes text)
+{
+    return obtain_entry(text)->until_ms;
+}
+
+/* See hm_certificate_choose. */
+static uint64_t choose_certificate(struct hm_bytes site, struct hm_buf *text)
+{
+    return hm_certificate_choose_with(&ngx_hivemind_certificates, site, text, read_cached_expiry);
+}
+
+/* Returns NULL if the text is invalid. The result is valid until the next use of the cache. */
+static const struct hm_certificate *parse_certificate(struct hm_bytes text, struct hm_bytes name,
+                                                      ngx_log_t *log)
+{
+    struct cached_certificate *entry = obtain_entry(text);
+    if (!entry->is_parsed) {
+        HM_LOCAL(hm_buf, why);
+        entry->is_parsed = true;
+        if (hm_certificate_read(text, &entry->certificate, &why) != HM_OK) {
             ngx_log_error(NGX_LOG_ERR, log, 0,
                           "hivemind: cannot load the certificate for \"%*s\": %*s", name.size,
                           name.data, why.size, why.data);
         }
     }
-    found->last_use = ++cache.use_count;
-    return found->certificate.leaf ? &found->certificate : NULL;
+    return entry->certificate.leaf ? &entry->certificate : NULL;
 }
 
 static const struct hm_certificate *find_certificate(const char *name, ngx_log_t *log)
@@ -79,8 +113,7 @@ static const struct hm_certificate *find_certificate(const char *name, ngx_log_t
     if (requested.size && name[requested.size - 1] == '.') {
         requested.size--;
     }
-    if (requested.size == 0 ||
-        hm_certificate_choose(&ngx_hivemind_certificates, requested, &text) == 0) {
+    if (requested.size == 0 || choose_certificate(requested, &text) == 0) {
         return &fallback;
     }
     const struct hm_certificate *parsed = parse_certificate(hm_buf_view(&text), requested, log);
@@ -94,6 +127,9 @@ static int set_certificate(ngx_ssl_conn_t *ssl, void *data)
     const ngx_connection_t *c = ngx_ssl_get_connection(ssl);
     const struct hm_certificate *found =
         find_certificate(SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name), c->log);
+    if (SSL_get_num_tickets(ssl) == DEFAULT_TICKET_COUNT) {
+        SSL_set_num_tickets(ssl, 1);
+    }
     SSL_certs_clear(ssl);
     return SSL_use_certificate(ssl, found->leaf) == 1 && SSL_set1_chain(ssl, found->chain) == 1 &&
            SSL_use_PrivateKey(ssl, found->key) == 1;
@@ -130,7 +166,7 @@ bool ngx_http_hivemind_serves_certificate(const ngx_http_request_t *r)
     const ngx_http_core_srv_conf_t *server = ngx_http_get_module_srv_conf(r, ngx_http_core_module);
     const struct hm_bytes site = {r->headers_in.server.data, r->headers_in.server.len};
     return ngx_http_hivemind_get_server_settings(server)->uses_certificates &&
-           hm_certificate_choose(&ngx_hivemind_certificates, site, &text) > hm_wall_ms();
+           choose_certificate(site, &text) > hm_wall_ms();
 #else
     return false;
 #endif

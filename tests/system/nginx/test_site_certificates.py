@@ -4,6 +4,7 @@ import pathlib
 import socket
 import ssl
 import statistics
+import subprocess
 
 import pytest
 
@@ -36,6 +37,7 @@ def test_a_worker_parses_a_certificate_once_for_all_its_names():
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     with Sites() as sites:
         proxy, authority = sites.proxies[0], Authority(sites.cluster.dir / "authority")
+        proxy.reload_with({"conf.d/tls.conf": "ssl_protocols TLSv1.2 TLSv1.3;"})
 
         def add_and_wait(path, name):
             add_certificate(proxy, path)
@@ -55,6 +57,10 @@ def test_a_worker_parses_a_certificate_once_for_all_its_names():
         ratios = [measure_cpu_ns(f"site-{turn}-{number}.corp.internal" for number in range(10)) / measure_cpu_ns(["a.corp.internal"] * 10)
                   for turn in range(9)]
         assert statistics.median(ratios) < 1.7, ratios
+
+        trace = subprocess.run(["openssl", "s_client", "-connect", f"127.0.0.1:{proxy.values['tls']}", "-servername", "a.corp.internal", "-tls1_3",
+                                "-msg", "-ign_eof"], input="GET / HTTP/1.0\r\n\r\n", capture_output=True, text=True, check=False).stdout
+        assert trace.count(", NewSessionTicket") == 1, trace
 
         own = authority.make("own", "a.corp.internal")
         add_and_wait(own, "a.corp.internal")
