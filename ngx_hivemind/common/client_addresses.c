@@ -1,5 +1,6 @@
 #include "ngx_hivemind/common/client_addresses.h"
 
+#include "core/base/socket_address.h"
 #include "core/io/os/default_gateways.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 
@@ -18,13 +19,12 @@ static bool is_gateway(const struct hm_addr *addr)
 }
 
 bool ngx_hivemind_allows_client(const ngx_connection_t *c, const void *context,
-                                struct hm_bytes client)
+                                const struct hm_addr *client)
 {
     static struct hm_parsed_allowlists cache;
     const struct ngx_hivemind_allowlists lists = *(const struct ngx_hivemind_allowlists *)context;
-    struct hm_addr addr = {0};
-    bool is_addr = hm_forwarded_parse_address(client, &addr);
-    if (is_addr && hm_site_allows(&cache, lists.site, lists.route, &addr, is_gateway(&addr))) {
+    const bool is_via_gateway = client && is_gateway(client);
+    if (client && hm_site_allows(&cache, lists.site, lists.route, client, is_via_gateway)) {
         return true;
     }
     if (lists.is_silent) {
@@ -35,9 +35,8 @@ bool ngx_hivemind_allows_client(const ngx_connection_t *c, const void *context,
         "hivemind: the IP allowlist of \"%*s\" denies access to %s%s. %s, and run `hivemind site "
         "apply`%s",
         lists.site->name_size, lists.site->name,
-        is_addr ? HM_IP_TEXT(&addr) : "a client whose address is hidden by a proxy",
-        is_gateway(&addr) ? " (the default gateway, which may forward traffic from any client)"
-                          : "",
+        client ? HM_IP_TEXT(client) : "a client whose address is hidden by a proxy",
+        is_via_gateway ? " (the default gateway, which may forward traffic from any client)" : "",
         lists.is_by_suffix
             ? "A route also covers its prefix with a suffix, as /admin covers /admin.css. If the "
               "file is public, add a route for the file with its `service` and `allow: any`"
@@ -48,12 +47,19 @@ bool ngx_hivemind_allows_client(const ngx_connection_t *c, const void *context,
     return false;
 }
 
+bool ngx_hivemind_test_text(const ngx_connection_t *c, struct hm_bytes client,
+                            ngx_hivemind_client_test *test, const void *context)
+{
+    struct hm_addr addr;
+    return test(c, context, hm_forwarded_parse_address(client, &addr) ? &addr : nullptr);
+}
+
 bool ngx_hivemind_test_list(const ngx_connection_t *c, ngx_str_t list,
                             ngx_hivemind_client_test *test, const void *context)
 {
     struct hm_bytes rest = {list.data, list.len}, client;
     while ((client = hm_forwarded_next_item(&rest)).size) {
-        if (!test(c, context, client)) {
+        if (!ngx_hivemind_test_text(c, client, test, context)) {
             return false;
         }
     }
@@ -63,9 +69,12 @@ bool ngx_hivemind_test_list(const ngx_connection_t *c, ngx_str_t list,
 bool ngx_hivemind_test_connection(const ngx_connection_t *c, ngx_hivemind_client_test *test,
                                   const void *context)
 {
-    const ngx_str_t peer =
-        c->sockaddr->sa_family == AF_UNIX ? (ngx_str_t)ngx_string("::1") : c->addr_text;
-    return ngx_hivemind_test_list(c, peer, test, context) &&
+    struct hm_addr peer = {.family = 6, .ip = {[15] = 1}};
+    if (c->sockaddr->sa_family != AF_UNIX) {
+        peer = hm_socket_addr(c->sockaddr);
+        peer.port = 0;
+    }
+    return test(c, context, &peer) &&
            (!c->proxy_protocol ||
             ngx_hivemind_test_list(c, c->proxy_protocol->src_addr, test, context));
 }

@@ -17,13 +17,16 @@ struct ngx_hivemind_allowlists {
     bool is_by_suffix; /* `route` covers the path only because of the path's suffix */
 };
 
-/* Returns true if one client passes. `client` is untrusted text, which need not be an address. */
+/* Returns true if one client passes. `client` is NULL if a proxy hides the address. */
 typedef bool ngx_hivemind_client_test(const ngx_connection_t *c, const void *context,
-                                      struct hm_bytes client);
+                                      const struct hm_addr *client);
 
 /* Passes an address that the lists allow. The context is a struct ngx_hivemind_allowlists. */
 ngx_hivemind_client_test ngx_hivemind_allows_client;
 
+/* Tests a client that untrusted text names. The text need not be an address. */
+bool ngx_hivemind_test_text(const ngx_connection_t *c, struct hm_bytes client,
+                            ngx_hivemind_client_test *test, const void *context);
 /* Returns true if every client in a comma-separated list passes the test. */
 bool ngx_hivemind_test_list(const ngx_connection_t *c, ngx_str_t list,
                             ngx_hivemind_client_test *test, const void *context);

@@ -88,11 +88,12 @@ static ngx_int_t get_proof(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
  * have had the site's certificate for a minute, so that the other nodes have it too. */
 static ngx_int_t get_https(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
 {
-    struct hm_bytes host = {r->headers_in.server.data, r->headers_in.server.len};
-    static struct hm_site cached;
+    if (r->main->http_connection->ssl) {
+        *v = (ngx_http_variable_value_t){.valid = 1, .data = (u_char *)""};
+        return NGX_OK;
+    }
     const struct hm_name *since =
-        &hm_site_find(&ngx_hivemind_certificates, HM_ROUTE_CERTIFICATE, host, &cached)
-             ->declaration.service;
+        &ngx_hivemind_find_certificate(r->headers_in.server)->declaration.service;
     bool has = since->size && hm_wall_ms() >= strtoull(since->text, NULL, 10) + 60000;
     *v = (ngx_http_variable_value_t){
         .len = has && !ngx_http_hivemind_is_https(r), .valid = 1, .data = (u_char *)"1"};

@@ -141,16 +141,16 @@ void hm_site_list_append(const struct hm_records *records, const struct hm_table
                          struct hm_buf *out)
 {
     const struct hm_range grants = hm_records_range(records, HM_SCOPE_VHOSTS);
-    HM_AUTO_FREE struct hm_site *site = hm_alloc(1, sizeof *site);
+    HM_LOCAL(hm_site, site);
     size_t omitted = 0;
     hm_buf_append_text(out, "{\"sites\":[");
     const size_t start = out->size;
     for (size_t i = grants.first; i < grants.end; i++) {
         const struct hm_bytes name = records->items[i]->key;
         const size_t size = out->size;
-        if (!omitted && hm_site_find(table, HM_ROUTE_VHOST, name, site)->status == HM_OK) {
+        if (!omitted && hm_site_find(table, HM_ROUTE_VHOST, name, &site)->status == HM_OK) {
             hm_buf_append_text(out, size > start ? "," : "");
-            put_site(out, records, name, site);
+            put_site(out, records, name, &site);
         }
         if (omitted || out->size >= SITES_BYTES_MAX) {
             out->size = size;

@@ -56,7 +56,7 @@ static void add_restricted_path(const struct hm_site *site, struct hm_bytes path
 
 static void find_restricted_services(const struct hm_table *table, struct hm_route_keys *services)
 {
-    HM_AUTO_FREE struct hm_site *site = hm_alloc(1, sizeof *site);
+    HM_LOCAL(hm_site, site);
     struct hm_table_reader reading;
     struct hm_route route;
     bool has_begun = hm_table_begin(table, &reading);
@@ -64,12 +64,12 @@ static void find_restricted_services(const struct hm_table *table, struct hm_rou
         if (route.kind != HM_ROUTE_VHOST) {
             continue;
         }
-        hm_site_set_rules(site, hm_route_rules(&route));
-        site->declaration.service = hm_route_service(&route);
-        site->declaration.allow = hm_bytes_of_text(HM_ALLOW_ANY); /* `is_closed` has the rest */
-        add_restricted_path(site, hm_bytes_of_text("/"), services);
-        HM_EACH(site->routes, site->declaration.routes_count, declared) {
-            add_restricted_path(site, declared->prefix, services);
+        hm_site_set_rules(&site, hm_route_rules(&route));
+        site.declaration.service = hm_route_service(&route);
+        site.declaration.allow = hm_bytes_of_text(HM_ALLOW_ANY); /* `is_closed` has the rest */
+        add_restricted_path(&site, hm_bytes_of_text("/"), services);
+        HM_EACH(site.routes, site.declaration.routes_count, declared) {
+            add_restricted_path(&site, declared->prefix, services);
         }
     }
 }

@@ -1,6 +1,5 @@
 #include "ngx_hivemind/routing/forwarded_headers.h"
 
-#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
@@ -71,12 +70,20 @@ struct folded_name {
     char text[32];
 };
 
+static constexpr uint8_t LOWERCASE_BIT = 'a' - 'A';
+
+static char fold_byte(uint8_t byte)
+{
+    const char lower = (char)(byte | LOWERCASE_BIT);
+    const bool is_kept = (lower >= 'a' && lower <= 'z') || (byte >= '0' && byte <= '9');
+    return is_kept ? lower : '-'; /* digits have the bit already */
+}
+
 static struct folded_name fold_name(struct hm_bytes name)
 {
     struct folded_name folded = {};
     for (size_t i = 0; i < name.size && i < sizeof folded.text - 1; i++) {
-        const uint8_t byte = name.data[i];
-        folded.text[i] = (char)(byte < 0x80 && isalnum(byte) ? tolower(byte) : '-');
+        folded.text[i] = fold_byte(name.data[i]);
     }
     return folded;
 }
@@ -91,31 +98,38 @@ static bool matches_header(const struct folded_name *name, const char *pattern)
     return pattern[i] == '*' || pattern[i] == name->text[i];
 }
 
+const char *const hm_forwarded_identity_patterns[] = {"forwarded",
+                                                      "remote-*",
+                                                      "x-auth-request-*",
+                                                      "x-authentik-*",
+                                                      "x-email",
+                                                      "x-forwarded-access-token",
+                                                      "x-forwarded-email",
+                                                      "x-forwarded-groups",
+                                                      "x-forwarded-host",
+                                                      "x-forwarded-method",
+                                                      "x-forwarded-preferred-username",
+                                                      "x-forwarded-uri",
+                                                      "x-forwarded-user",
+                                                      "x-original-uri",
+                                                      "x-original-url",
+                                                      "x-real-ip",
+                                                      "x-remote-user",
+                                                      "x-rewrite-url",
+                                                      "x-user",
+                                                      "x-webauth-user",
+                                                      nullptr};
+
 bool hm_forwarded_may_carry_identity(struct hm_bytes name)
 {
-    static const char *const patterns[] = {"forwarded",
-                                           "remote-*",
-                                           "x-auth-request-*",
-                                           "x-authentik-*",
-                                           "x-email",
-                                           "x-forwarded-access-token",
-                                           "x-forwarded-email",
-                                           "x-forwarded-groups",
-                                           "x-forwarded-host",
-                                           "x-forwarded-method",
-                                           "x-forwarded-preferred-username",
-                                           "x-forwarded-uri",
-                                           "x-forwarded-user",
-                                           "x-original-uri",
-                                           "x-original-url",
-                                           "x-real-ip",
-                                           "x-remote-user",
-                                           "x-rewrite-url",
-                                           "x-user",
-                                           "x-webauth-user"};
+    /* The first letters of the patterns. Few headers of a browser begin with such a letter. */
+    const int initial = name.size ? name.data[0] | LOWERCASE_BIT : 0;
+    if (initial != 'f' && initial != 'r' && initial != 'x') {
+        return false;
+    }
     const struct folded_name folded = fold_name(name);
-    for (size_t i = 0; i < HM_COUNT(patterns); i++) {
-        if (matches_header(&folded, patterns[i])) {
+    for (const char *const *pattern = hm_forwarded_identity_patterns; *pattern; pattern++) {
+        if (matches_header(&folded, *pattern)) {
             return true;
         }
     }

@@ -30,6 +30,8 @@ bool hm_forwarded_is_https(struct hm_bytes scheme);
  * request header with this name. As in CGI, letter case is ignored, and all punctuation is equal.
  */
 bool hm_forwarded_may_carry_identity(struct hm_bytes name);
+/* The names of those headers in lowercase, followed by nullptr. A final '*' matches any rest. */
+extern const char *const hm_forwarded_identity_patterns[];
 
 /* Like hm_forwarded_is_proxy_header, without the shortcut. */
 bool hm_forwarded_matches_proxy_header(struct hm_bytes name);

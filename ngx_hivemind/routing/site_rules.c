@@ -300,6 +300,7 @@ static bool parse_line(struct hm_site *site, struct hm_bytes line)
     struct hm_declared_route *route;
     if (read_value(line, ALLOWLIST, &value)) {
         site->is_closed = true;
+        site->site_lists[site->site_list_count++].text = value;
     } else if (read_value(line, ROUTE, &value)) {
         route = split_route(site, &value, memrchr(value.data, '=', value.size));
         return route && hm_name_set(&route->service, (const char *)value.data, value.size);
@@ -327,54 +328,147 @@ static bool parse_line(struct hm_site *site, struct hm_bytes line)
     return true;
 }
 
+static size_t count_lines(struct hm_bytes text)
+{
+    const uint8_t *end = text.data + text.size;
+    size_t count = 0;
+    for (const uint8_t *at = text.data; at; at = memchr(at + 1, '\n', (size_t)(end - at - 1))) {
+        count++;
+    }
+    return count;
+}
+
+/* Gives the site a copy of `text`, and empty arrays. A line adds at most one item to each array.
+ * `text` must not be in shared memory, where its lines could change after they were counted. */
+static void allocate_rules(struct hm_site *site, struct hm_bytes text)
+{
+    hm_free(site->memory);
+    site->memory = nullptr;
+    site->rules = "";
+    site->rules_size = text.size;
+    site->routes = nullptr;
+    site->headers = nullptr;
+    site->route_lists = site->site_lists = site->denylist = nullptr;
+    if (text.size == 0) {
+        return;
+    }
+    const size_t line_count = count_lines(text);
+    const size_t route_count = hm_min(line_count, (size_t)HM_SITE_ROUTES_MAX);
+    const size_t bytes = route_count * sizeof *site->routes + line_count * sizeof *site->headers +
+                         (route_count + line_count + 1) * sizeof *site->site_lists;
+    site->memory = hm_alloc(1, bytes + text.size + 1);
+    site->routes = site->memory;
+    site->headers = (struct hm_response_header *)(site->routes + route_count);
+    site->route_lists = (struct hm_allowlist *)(site->headers + line_count);
+    site->site_lists = site->route_lists + route_count;
+    site->denylist = site->site_lists + line_count;
+    site->rules = memcpy(site->denylist + 1, text.data, text.size);
+}
+
 static void clear_parsed_rules(struct hm_site *site)
 {
     site->declaration.routes = site->routes;
     site->declaration.routes_count = 0;
+    site->declaration.options = (struct hm_site_options){0};
     site->target = (struct hm_bytes){0};
     site->is_closed = site->strips = site->restricts_paths = false;
-    if (site->has_options) {
-        site->declaration.options = (struct hm_site_options){0};
-        site->has_options = site->has_login = site->states_login = false;
-        site->header_count = 0;
-    }
+    site->has_options = site->has_login = site->states_login = false;
+    site->header_count = site->site_list_count = 0;
 }
 
-static void parse_rules(struct hm_site *site)
+/* Returns false if the rules are malformed. */
+static bool parse_rules(struct hm_site *site, struct hm_bytes text)
 {
+    allocate_rules(site, text);
     clear_parsed_rules(site);
-    bool is_valid = true;
-    for (const char *line = site->rules, *end; *line && is_valid; line = end) {
+    for (const char *line = site->rules, *end; *line; line = end) {
         if (line[1] == 'h' && strncmp(line, GUARDED_KEY, strlen(GUARDED_KEY)) == 0) {
             line += strlen(HEADER);
         }
         end = strchrnul(line + 1, '\n');
-        is_valid = parse_line(site, (struct hm_bytes){(const uint8_t *)line, (size_t)(end - line)});
+        if (!parse_line(site, (struct hm_bytes){(const uint8_t *)line, (size_t)(end - line)})) {
+            return false;
+        }
+    }
+    for (uint32_t i = 0; i < site->declaration.routes_count; i++) {
+        site->route_lists[i].text = site->routes[i].allow;
+    }
+    if (site->declaration.options.deny.size) {
+        site->denylist->text = site->declaration.options.deny;
     }
     bool needs_declaration = site->declaration.routes_count || site->target.size;
-    if (!is_valid || (needs_declaration && memcmp(site->rules, DECLARED, strlen(DECLARED)) != 0)) {
-        clear_parsed_rules(site);
-        memcpy(site->rules, ALLOWLIST, sizeof ALLOWLIST);
-        site->is_closed = true;
-    }
-}
-
-static void copy_rules(struct hm_site *site, struct hm_bytes text)
-{
-    if (text.size == 0) {
-        site->rules[0] = '\0';
-    } else if (!hm_text_copy(text, site->rules, sizeof site->rules)) {
-        memcpy(site->rules, ALLOWLIST, sizeof ALLOWLIST);
-    }
+    return !needs_declaration || strncmp(site->rules, DECLARED, strlen(DECLARED)) == 0;
 }
 
 void hm_site_set_rules(struct hm_site *site, struct hm_bytes text)
 {
-    copy_rules(site, text);
-    parse_rules(site);
+    if (text.size >= HM_SITE_RULES_BYTES || !parse_rules(site, text)) {
+        (void)parse_rules(site, hm_bytes_of_text(ALLOWLIST));
+    }
+}
+
+void hm_site_fini(struct hm_site *site)
+{
+    hm_free(site->memory);
+    *site = (struct hm_site){};
 }
 
 /* ---- lookups ---- */
+
+/* What the table has for a name, besides the rules. */
+struct site_summary {
+    struct hm_name service;
+    uint32_t number;
+    unsigned traits;
+    unsigned marks;
+    bool has_guards;
+};
+
+static struct site_summary summarize_route(const struct hm_route *route, enum hm_route_kind kind)
+{
+    return (struct site_summary){
+        .service = hm_route_service(route),
+        .number = kind == HM_ROUTE_VHOST ? hm_route_site(hm_route_name(route)) : 0,
+        .traits = hm_route_traits(route),
+        .marks = hm_route_marks(route),
+        .has_guards = kind == HM_ROUTE_SERVICE && hm_route_guards(route).size};
+}
+
+static void set_summary(struct hm_site *site, const struct site_summary *summary)
+{
+    site->declaration.service = summary->service;
+    site->number = summary->number;
+    site->traits = summary->traits;
+    site->marks = summary->marks;
+    site->has_guards = summary->has_guards;
+}
+
+/* Returns the status of the site. Sets `summary` and `rules` only for HM_OK. */
+static enum hm_status copy_route(const struct hm_table *table, enum hm_route_kind kind,
+                                 struct hm_bytes name, struct site_summary *summary,
+                                 struct hm_buf *rules)
+{
+    struct hm_table_reader reading;
+    for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
+        struct hm_route route;
+        if (!hm_table_find_domain(&reading, kind, name, &route)) {
+            if (hm_table_end(&reading)) {
+                return HM_NOT_FOUND;
+            }
+            continue;
+        }
+        const struct site_summary found = summarize_route(&route, kind);
+        struct hm_bytes text = hm_route_rules(&route);
+        text.size = hm_min(text.size, (size_t)HM_SITE_RULES_BYTES);
+        hm_buf_set(rules, text);
+        if (hm_table_end(&reading)) {
+            *summary = found;
+            return HM_OK;
+        }
+        hm_buf_clear(rules);
+    }
+    return HM_BUSY;
+}
 
 const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_kind kind,
                                    struct hm_bytes name, struct hm_site *site)
@@ -384,33 +478,15 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
         site->name_size == name.size && memcmp(site->name, name.data, name.size) == 0) {
         return site;
     }
-    struct hm_table_reader reading;
-    site->status = HM_BUSY;
-    for (int i = 0;
-         i < HM_TABLE_ATTEMPTS && site->status == HM_BUSY && hm_table_begin(table, &reading); i++) {
-        struct hm_route route;
-        bool is_found = hm_table_find_domain(&reading, kind, name, &route);
-        if (is_found) {
-            site->declaration.service = hm_route_service(&route);
-            site->number = kind == HM_ROUTE_VHOST ? hm_route_site(hm_route_name(&route)) : 0;
-            site->traits = hm_route_traits(&route);
-            site->marks = hm_route_marks(&route);
-            site->has_guards = kind == HM_ROUTE_SERVICE && hm_route_guards(&route).size;
-            copy_rules(site, hm_route_rules(&route));
-        }
-        if (hm_table_end(&reading)) {
-            site->status = is_found ? HM_OK : HM_NOT_FOUND;
-        }
+    HM_LOCAL(hm_buf, rules);
+    struct site_summary summary = {};
+    site->status = copy_route(table, kind, name, &summary, &rules);
+    set_summary(site, &summary);
+    hm_site_set_rules(site, hm_buf_view(&rules));
+    if (site->status == HM_BUSY) {
+        site->is_closed = true;
+        site->has_guards = kind == HM_ROUTE_SERVICE;
     }
-    if (site->status != HM_OK) {
-        site->declaration.service = (struct hm_name){0};
-        site->number = 0;
-        site->traits = site->marks = 0;
-        site->has_guards = kind == HM_ROUTE_SERVICE && site->status == HM_BUSY;
-        site->rules[0] = '\0';
-    }
-    parse_rules(site);
-    site->is_closed |= site->status == HM_BUSY;
     site->kind = kind;
     site->generation = generation;
     site->name_size = site->status != HM_BUSY && name.size <= sizeof site->name ? name.size : 0;
@@ -420,16 +496,32 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
     return site;
 }
 
-bool hm_site_next_allowlist(const struct hm_site *site, size_t *cursor, struct hm_bytes *list)
+bool hm_site_refresh(const struct hm_table *table, struct hm_site *site)
 {
-    const char *line = strstr(site->rules + *cursor, ALLOWLIST);
-    if (!line) {
+    const uint64_t generation = hm_table_generation(table); /* must be read before the table */
+    const struct hm_bytes name = {site->name, site->name_size};
+    struct hm_table_reader reading;
+    struct hm_route route;
+    if (site->status != HM_OK || !hm_table_begin(table, &reading) ||
+        !hm_table_find_domain(&reading, site->kind, name, &route)) {
         return false;
     }
-    const char *start = line + strlen(ALLOWLIST);
-    /* A list can have several kilobytes, for which strcspn is much slower. */
-    *list = (struct hm_bytes){(const uint8_t *)start, (size_t)(strchrnul(start, '\n') - start)};
-    *cursor = (size_t)(start - site->rules) + list->size;
+    const struct site_summary summary = summarize_route(&route, site->kind);
+    const struct hm_bytes rules = {(const uint8_t *)site->rules, site->rules_size};
+    if (!hm_bytes_equal(hm_route_rules(&route), rules) || !hm_table_end(&reading)) {
+        return false;
+    }
+    set_summary(site, &summary);
+    site->generation = generation;
+    return true;
+}
+
+bool hm_site_next_allowlist(const struct hm_site *site, size_t *cursor, struct hm_bytes *list)
+{
+    if (*cursor == site->site_list_count) {
+        return false;
+    }
+    *list = site->site_lists[(*cursor)++].text;
     return true;
 }
 
@@ -438,15 +530,23 @@ bool hm_site_allows(struct hm_parsed_allowlists *cache, const struct hm_site *si
                     bool by_itself)
 {
     const int least = by_itself ? HM_MATCH_ADDRESS : HM_MATCH_NETWORK;
-    if (route) {
+    if (!site) {
         return (int)hm_parsed_allowlists_find(cache, route->allow, addr) >= least;
     }
-    bool allows = site->status != HM_BUSY;
-    struct hm_bytes list;
-    for (size_t cursor = 0; allows && hm_site_next_allowlist(site, &cursor, &list);) {
-        allows = (int)hm_parsed_allowlists_find(cache, list, addr) >= least;
+    if (route) {
+        struct hm_allowlist *list = &site->route_lists[route - site->routes];
+        return (int)hm_parsed_allowlists_search(cache, list, addr) >= least;
     }
-    return allows;
+    return site->status != HM_BUSY &&
+           !HM_FIND(site->site_lists, site->site_list_count, list,
+                    (int)hm_parsed_allowlists_search(cache, list, addr) < least);
+}
+
+bool hm_site_denies(struct hm_parsed_allowlists *cache, const struct hm_site *site,
+                    const struct hm_addr *addr)
+{
+    return site->declaration.options.deny.size &&
+           hm_parsed_allowlists_search(cache, site->denylist, addr) != HM_MATCH_NONE;
 }
 
 struct hm_bytes hm_site_setting(const struct hm_site *service, const char *name)

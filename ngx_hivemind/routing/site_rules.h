@@ -1,5 +1,5 @@
 /* The rules of a name or a service in the routing table. The node writes them as lines of text,
- * each preceded by a newline, and a worker parses them once for each lookup.
+ * each preceded by a newline, and a worker parses them once (site_cache.h).
  *
  * A name has the rules of core/sites/site_access.h. A service has the allowlists of all its
  * names, because an upstream with service= cannot tell which name a request is for, the
@@ -48,8 +48,7 @@ void hm_rules_draft_fini(struct hm_rules_draft *draft);
 
 /* ---- workers ---- */
 
-/* A cached copy of the table entry for a name. Zero-initialize before the first lookup. The struct
- * points into itself, and so cannot be moved. */
+/* A parsed copy of the table entry for a name. Zero-initialize before the first lookup. */
 struct hm_site {
     /* HM_NOT_FOUND: there is no such route. HM_BUSY: the table cannot be read. The site has no
      * service and no rules then. */
@@ -73,29 +72,44 @@ struct hm_site {
     uint64_t generation;
     size_t name_size;
     uint8_t name[HM_TABLE_VHOST_MAX];
-    struct hm_declared_route routes[HM_SITE_ROUTES_MAX];
-    struct hm_response_header headers[(1 + HM_SITE_ROUTES_MAX) * HM_SITE_HEADERS_MAX];
-    char rules[HM_SITE_RULES_BYTES];
+    /* The rules as a C string, and the arrays of their parsed form. All are in `memory`. */
+    const char *rules;
+    size_t rules_size;
+    struct hm_declared_route *routes;
+    struct hm_response_header *headers;
+    struct hm_allowlist *route_lists; /* one for each of `routes` */
+    struct hm_allowlist *site_lists;  /* the allowlists that apply to all paths */
+    uint32_t site_list_count;
+    struct hm_allowlist *denylist;
+    void *memory; /* nullptr for empty rules */
 };
 
 /* Looks up a name like hm_table_find_domain, unless `site` already has the result for the
- * current table generation. All phases of a request thus share one lookup. Returns `site`. */
+ * current table generation. Invalidates all pointers into the rules of `site`. Returns `site`. */
 const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_kind kind,
                                    struct hm_bytes name, struct hm_site *site);
+/* Updates a result of hm_site_find to the table's generation, if the name's rules are unchanged.
+ * Otherwise returns false, and the site remains outdated. Pointers into the rules stay valid. */
+[[nodiscard]] bool hm_site_refresh(const struct hm_table *table, struct hm_site *site);
 /* Replaces the rules of `site` with untrusted text. Malformed rules deny all clients. So do the
  * routes and redirects that release 1.3 derived from tags, because their allowlists are elsewhere.
  */
 void hm_site_set_rules(struct hm_site *site, struct hm_bytes text);
+void hm_site_fini(struct hm_site *site);
 
 /* Iterates over the allowlists that apply to all paths, as views. Start with `*cursor` 0. Returns
  * false at the end. */
 bool hm_site_next_allowlist(const struct hm_site *site, size_t *cursor, struct hm_bytes *list);
 /* Returns true if the allowlist of `route` contains `addr`; for NULL, if every allowlist of the
- * site does. With `by_itself`, the address must be listed individually, not as part of a network.
- */
+ * site does. `route` is one of the site's routes, unless `site` is NULL. With `by_itself`, the
+ * address must be listed individually, not as part of a network. Always pass the same `cache` for
+ * a site. */
 bool hm_site_allows(struct hm_parsed_allowlists *cache, const struct hm_site *site,
                     const struct hm_declared_route *route, const struct hm_addr *addr,
                     bool by_itself);
+/* Returns true if the site's key `deny` lists `addr`. Always pass the same `cache` for a site. */
+[[nodiscard]] bool hm_site_denies(struct hm_parsed_allowlists *cache, const struct hm_site *site,
+                                  const struct hm_addr *addr);
 /* Returns true if a result of hm_site_find_route leads to another service than the site's own. */
 static inline bool hm_site_is_left_by(const struct hm_site *site,
                                       const struct hm_declared_route *route)

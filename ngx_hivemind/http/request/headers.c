@@ -4,9 +4,11 @@
 
 const ngx_table_elt_t *ngx_http_hivemind_find_header(const ngx_list_t *list, const char *name)
 {
+    const size_t size = ngx_strlen(name);
     for (const ngx_list_part_t *part = &list->part; part; part = part->next) {
         HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
-            if (header->value.len && ngx_http_hivemind_header_is(header, name)) {
+            if (header->key.len == size && header->value.len &&
+                ngx_http_hivemind_header_is(header, name)) {
                 return header;
             }
         }

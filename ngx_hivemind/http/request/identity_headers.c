@@ -135,7 +135,10 @@ bool ngx_http_hivemind_remove_identity(ngx_http_request_t *r, bool has_password)
 
 bool ngx_http_hivemind_set_identity(ngx_http_request_t *r, const ngx_list_t *answer)
 {
-    struct saved_headers *saved = reset_headers(r, false);
+    struct saved_headers *saved = find_saved_headers(r);
+    if (!saved || !saved->is_clean) {
+        saved = reset_headers(r, false);
+    }
     if (saved == NULL) {
         return false;
     }

@@ -18,7 +18,7 @@ static bool test_header(const ngx_connection_t *c, const ngx_table_elt_t *header
     }
     struct hm_bytes rest = {header->value.data, header->value.len};
     for (struct hm_bytes client; hm_forwarded_next_parameter(&rest, "for", &client);) {
-        if (!test(c, context, client)) {
+        if (!ngx_hivemind_test_text(c, client, test, context)) {
             return false;
         }
     }

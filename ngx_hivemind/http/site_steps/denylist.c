@@ -3,21 +3,19 @@
 #include "ngx_hivemind/http/request/outcome.h"
 #include "ngx_hivemind/http/request/reasons.h"
 #include "ngx_hivemind/http/request/request_clients.h"
-#include "ngx_hivemind/routing/forwarded_headers.h"
 
 /* A client whose address is hidden passes, because a denylist protects no page. */
-static bool is_unlisted(const ngx_connection_t *c, const void *context, struct hm_bytes client)
+static bool is_unlisted(const ngx_connection_t *c, const void *context,
+                        const struct hm_addr *client)
 {
     static struct hm_parsed_allowlists cache;
     const struct hm_site *site = context;
-    struct hm_addr addr = {};
-    if (!hm_forwarded_parse_address(client, &addr) ||
-        hm_parsed_allowlists_find(&cache, site->declaration.options.deny, &addr) == HM_MATCH_NONE) {
+    if (!client || !hm_site_denies(&cache, site, client)) {
         return true;
     }
     /* A denied client can be a flood, and the access log has the reason. */
     ngx_log_error(NGX_LOG_INFO, c->log, 0, "hivemind: the key `deny` of \"%*s\" lists %s",
-                  site->name_size, site->name, HM_IP_TEXT(&addr));
+                  site->name_size, site->name, HM_IP_TEXT(client));
     return false;
 }
 

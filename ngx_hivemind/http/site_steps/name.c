@@ -15,7 +15,7 @@ const struct hm_site *ngx_http_hivemind_find_request_site(const ngx_http_request
 
 ngx_int_t ngx_http_hivemind_look_up_name(struct ngx_http_hivemind_site_request *request)
 {
-    static struct hm_site empty_site;
+    static const struct hm_site empty_site = {.rules = ""};
     const struct hm_site *site = ngx_http_hivemind_find_request_site(request->r);
     request->has_rules = site != nullptr;
     request->site = site ? site : &empty_site;

@@ -1,24 +1,20 @@
 #include "ngx_hivemind/http/site_steps/other_names.h"
 
+#include "ngx_hivemind/common/site_lookup.h"
 #include "ngx_hivemind/http/request/identity_headers.h"
 #include "ngx_hivemind/http/request/outcome.h"
 #include "ngx_hivemind/http/request/reasons.h"
-#include "ngx_hivemind/process/shared_memory.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 
 /* Limits the work for the host names in the headers of one request. */
 #define HEADER_HOSTS_MAX 16u
-
-/* This worker's cached lookups: for the request's server, and for any other name. */
-static struct hm_site of_server, other;
 
 /* Returns the site for the primary name of the request's `server`. Clients can also reach that
  * server through its other names, through SNI, or as the default server. */
 static const struct hm_site *site_of_server(ngx_http_request_t *r, const struct hm_site *site)
 {
     const ngx_http_core_srv_conf_t *server = ngx_http_get_module_srv_conf(r, ngx_http_core_module);
-    struct hm_bytes name = {server->server_name.data, server->server_name.len};
-    return name.size ? hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &of_server) : site;
+    return server->server_name.len ? ngx_hivemind_find_site(server->server_name) : site;
 }
 
 /* Runs the access steps for a site other than the request's host. The login service learns only
@@ -70,8 +66,9 @@ static ngx_int_t check_host(struct ngx_http_hivemind_site_request *request, stru
                       HEADER_HOSTS_MAX);
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_TOO_MANY_HOSTS);
     }
-    return check_other_site(
-        request, hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &other), shared);
+    const struct hm_site *site =
+        ngx_hivemind_find_site((ngx_str_t){name.size, (u_char *)name.data});
+    return check_other_site(request, site, shared);
 }
 
 /* Removes the next host from `value`, the rest of the header `key`. Returns false at the end, and

@@ -10,7 +10,7 @@
 
 #include <hivemind/system.h>
 
-/* Returns true, and sets `pause` until the next lookup of a service, if a pause refuses the client.
+/* Returns true, and sets `pause`, if a pause refuses the client.
  * The response to an exempt client stays out of all caches, like a restricted page. */
 static bool refuses_client(ngx_http_request_t *r, const struct hm_name *service,
                            struct hm_pause *pause)

@@ -1,11 +1,8 @@
 #include "ngx_hivemind/http/site_steps/redirect_target.h"
 
+#include "ngx_hivemind/common/site_lookup.h"
 #include "ngx_hivemind/http/request/outcome.h"
 #include "ngx_hivemind/http/request/reasons.h"
-#include "ngx_hivemind/process/shared_memory.h"
-
-/* This worker's cached lookup. */
-static struct hm_site of_target;
 
 /* Not inline, so that a request for any other name does not pay for the stack frame. */
 [[gnu::noinline]] static ngx_int_t
@@ -14,7 +11,7 @@ apply_target_rules(struct ngx_http_hivemind_site_request *request)
     ngx_http_request_t *r = request->r;
     const struct hm_site *name = request->site;
     const struct hm_site *target =
-        hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name->target, &of_target);
+        ngx_hivemind_find_site((ngx_str_t){name->target.size, (u_char *)name->target.data});
     /* The table gets the names of a rename one at a time, so it may not have the rules yet. */
     if (target->status != HM_OK || target->target.size) {
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_SITE_ALLOWLIST);

@@ -9,6 +9,7 @@ unit_tests += [
   ['ngx_declared', files('test_ngx_declared.c'), [ngx_table, node]],
   ['ngx_expired', files('test_ngx_expired.c'), [ngx_table, node]],
   ['ngx_growth', files('test_ngx_growth.c'), [ngx_table, node]],
+  ['ngx_identity_headers', files('test_ngx_identity_headers.c'), [ngx_table, base]],
   ['ngx_notices', files('test_ngx_notices.c'), [ngx_table, node]],
   ['ngx_orders', files('test_ngx_orders.c', '../../../ngx_hivemind/https/order_slots.c'), [base]],
   ['ngx_paths', files('test_ngx_paths.c'), [ngx_table, node]],
@@ -17,5 +18,6 @@ unit_tests += [
   ['ngx_rule_copy', files('test_ngx_rule_copy.c', '../../../ngx_hivemind/node/rule_copy.c'), [node]],
   ['ngx_selection', files('test_ngx_selection.c'), [ngx_table, base]],
   ['ngx_sessions', files('test_ngx_sessions.c'), [ngx_table, base]],
+  ['ngx_site_cache', files('test_ngx_site_cache.c'), [ngx_table, node]],
   ['ngx_table', files('test_ngx_table.c'), [ngx_table, base]],
 ]

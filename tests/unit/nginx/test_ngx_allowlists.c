@@ -59,3 +59,14 @@ TEST(a_full_cache_stays_right_and_drops_unused_lists)
     }
     assert_int_equal(cache.texts.count, 1);
 }
+
+TEST(a_list_is_found_again_after_the_cache_was_emptied)
+{
+    HM_LOCAL(hm_parsed_allowlists, cache);
+    struct hm_allowlist list = {.text = hm_bytes_of_text(PADDING "203.0.113.1")};
+    const struct hm_addr listed = {.family = 4, .ip = {203, 0, 113, 1}};
+    assert_int_equal(hm_parsed_allowlists_search(&cache, &list, &listed), HM_MATCH_ADDRESS);
+    hm_parsed_allowlists_fini(&cache);
+    assert_int_equal(find_client(&cache, PADDING "203.0.113.2", "203.0.113.1"), HM_MATCH_NONE);
+    assert_int_equal(hm_parsed_allowlists_search(&cache, &list, &listed), HM_MATCH_ADDRESS);
+}

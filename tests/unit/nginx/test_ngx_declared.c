@@ -32,6 +32,7 @@ static struct world *start_proxy(struct proxy *proxy)
 
 static void proxy_fini(struct proxy *proxy)
 {
+    hm_site_fini(&proxy->site);
     hm_catalog_free(proxy->catalog);
     hm_route_builder_fini(&proxy->builder);
     hm_writer_close(&proxy->writer);

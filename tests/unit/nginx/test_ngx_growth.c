@@ -188,7 +188,7 @@ TEST(a_large_rebuild_takes_several_batches)
 {
     const uint32_t host_count = 300;
     struct fleet *fleet = make_fleet(host_count);
-    struct hm_site site = {0};
+    HM_LOCAL(hm_site, site);
     unsigned batch_count = 0;
     hm_ms due_at = 0;
     do {

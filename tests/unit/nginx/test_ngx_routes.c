@@ -419,7 +419,7 @@ static void declare_site(struct fixture *fixture, const char *name, const char *
 
 static bool allows_colleague(struct fixture *fixture, enum hm_route_kind kind)
 {
-    struct hm_site site = {0};
+    HM_LOCAL(hm_site, site);
     HM_LOCAL(hm_parsed_allowlists, cache);
     (void)builder(fixture, "intra.example");
     hm_site_find(&fixture->table, kind,
