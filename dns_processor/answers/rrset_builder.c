@@ -563,7 +563,6 @@ static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_for
 {
     const struct hm_dns_zone_config *config = &forward->config;
     struct hm_dns_targets *targets = &build->targets;
-    struct hm_dns_set sets[SETS_MAX] = {{0}};
     size_t count = 0;
     bool srv_alone = false;
     bool exists = false;
@@ -578,6 +577,7 @@ static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_for
     if (service < 1 && node < 1) {
         return false;
     }
+    struct hm_dns_set sets[SETS_MAX] = {{0}};
     hm_dns_targets_clear(targets);
     if (config->sources != HM_DNS_SOURCES_RECORDS && service > 0) {
         exists = gather_reserved_service(build, forward, name, service, &srv_alone);
@@ -620,11 +620,15 @@ static bool gather_host_alone(struct hm_dns_build *build, const struct hm_dns_fo
     bool has_short_names = forward->config.host_names && sources != HM_DNS_SOURCES_RECORDS;
     bool is_short_name = has_short_names && hm_dns_name_labels_before(name, &forward->name) == 1 &&
                          hm_name_is_label(&label) && !hm_name_is_special(hm_name_bytes(&label));
-    bool is_free = is_short_name && !hm_dns_build_reserves(build, name) &&
-                   (sources == HM_DNS_SOURCES_CLUSTER ||
-                    !collect_static(build, &forward->name, name, &arena, &own));
     hm_dns_targets_clear(&build->targets);
-    bool seen = is_free && collect_host(build, forward, &label);
+    /* The host comes first, because few names of a large zone file are also hosts. */
+    bool seen = is_short_name && collect_host(build, forward, &label);
+    if (seen && (hm_dns_build_reserves(build, name) ||
+                 (sources != HM_DNS_SOURCES_CLUSTER &&
+                  collect_static(build, &forward->name, name, &arena, &own)))) {
+        hm_dns_targets_clear(&build->targets);
+        seen = false;
+    }
     hm_buf_clear(&build->targets.tags);
     return seen;
 }

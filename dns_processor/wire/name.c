@@ -126,7 +126,7 @@ const char *hm_dns_name_format(const struct hm_dns_name *name, char text[HM_DNS_
                 end += snprintf(end, sizeof "\\DDD", "\\%03u", byte);
                 continue;
             }
-            if (strchr(".;()\\", byte) != NULL) {
+            if (byte == '.' || byte == ';' || byte == '(' || byte == ')' || byte == '\\') {
                 *end++ = '\\';
             }
             *end++ = (char)byte;

@@ -87,7 +87,8 @@ struct hm_bytes hm_dns_block_key(struct hm_arena *arena, const char *zone, const
                                  struct hm_bytes name)
 {
     HM_LOCAL(hm_buf, tail);
-    hm_buf_printf(&tail, "%s ", generation);
+    hm_buf_append_text(&tail, generation);
+    hm_put_u8(&tail, ' ');
     hm_buf_append(&tail, name.data, name.size);
     return hm_dns_zone_key(arena, zone, hm_buf_view(&tail));
 }
