@@ -59,6 +59,7 @@ applications='gunicorn libgd-securityimage-perl libimage-magick-perl python3-dja
 monitoring='prometheus python3-consul'
 website='mkdocs mkdocs-material'
 packaging='debhelper gnupg'
+profiling=valgrind # for the instruction counts of requests
 if can_use_nginx_dev; then packaging+=' nginx-dev'; fi
 
 # For other distributions: Debian package | the program or pkg-config module that it provides | the package for dnf
@@ -501,7 +502,7 @@ link_programs() {
 run_tests() {
     local quick="$compiler $libraries $running $checking $quick_testing"
     local packages=$quick
-    local integration="$fuzzing $linting $testing $nginx_building $dns_peers $machines $monitoring $website $packaging"
+    local integration="$fuzzing $linting $testing $nginx_building $dns_peers $machines $monitoring $website $packaging $profiling"
     local programs=$PWD/build/programs has_integration=
     if [[ $1 != quick && $1 != nginx ]]; then
         has_integration=1
@@ -512,7 +513,7 @@ run_tests() {
     nginx) packages+=" $nginx_testing" ;;
     integration | ci) packages+=" $integration" ;;
     full | soak)
-        packages+=" $integration $applications lintian valgrind"
+        packages+=" $integration $applications lintian"
         if [ "$(uname -m)" != aarch64 ]; then packages+=" $(packages_of tests/arm64.sh)"; fi
         ;;
     esac

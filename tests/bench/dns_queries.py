@@ -227,7 +227,8 @@ Queries: the server and the client use one processor each. CPU time includes all
 kernel mode. The second number is the ratio to the echo server (UDP) or to gdnsd (TCP).
 Changes: each change adds one record, which is on disk before DNS returns it. Hivemind may use both
 processors. The peers are bound to one processor, on which Knot is faster than on two. Only Hivemind's updates are
-signed with TSIG, because Hivemind refuses unsigned updates.""")
+signed with TSIG, because Hivemind refuses unsigned updates. Knot answers one update in about 10 ms, and its rate hardly
+depends on the speed of the machine.""")
     if options.json:
         bench.write(options.json)
     return 0

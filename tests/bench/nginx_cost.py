@@ -1,45 +1,26 @@
 """Counts the instructions per proxied request in an nginx with the module, and in a stock nginx without the module.
 
-Both run under callgrind, and receive requests from `ab`. Each request for /status dumps and resets the counters. The stock
-configuration is derived from the configuration with the module, so both have the same directives and three backends.
-The rows `generated` measure the server that `hivemind init` writes. The benchmark fails unless a backend receives the
-same headers from both versions of that server."""
+The first table compares the generated server with a static nginx that applies the same rules; see request_instructions.py.
+In the other tables, the stock configuration is derived from the configuration with the module, so both have the same directives
+and three backends. The rows `generated` measure the server that `hivemind init` writes. The benchmark fails unless a backend
+receives the same headers from both versions of that server."""
 
+import argparse
 import contextlib
 import http.client
 import http.server
+import pathlib
 import re
-import subprocess
-import tempfile
 import threading
 
-from cluster import DEADLINE_S, free_ports, until
+from cluster import DEADLINE_S, free_ports
+from counted_nginx import BACKENDS, HEAD, MARK_PATH, MODULE, add_generated_files, count_instructions, create_nginx, start_nginx
 from figures import align
-from generated_config import SITES, install_files
-from nginx import CERTIFICATE, LINE_MODULE, Nginx, endpoint, expect
+from generated_config import SITES
+from nginx import CERTIFICATE, endpoint, expect
+from request_instructions import count_workloads, format_counts
 
-REQUESTS = 1000
-START_DEADLINE_S = 120  # under callgrind, on a busy machine
 SITE = "shop.example"
-HEAD = """
-daemon off;
-user root;
-events { }
-error_log %(dir)s/error.log;
-pid %(dir)s/pid;
-http {
-    access_log off;
-    keepalive_requests 1000000;
-    client_body_temp_path %(dir)s/t1; proxy_temp_path %(dir)s/t2; fastcgi_temp_path %(dir)s/t3;
-    uwsgi_temp_path %(dir)s/t4; scgi_temp_path %(dir)s/t5;
-"""
-BACKENDS = HEAD + """
-    server {
-        listen 127.0.0.1:%(http)d; listen 127.0.0.1:%(a)d; listen 127.0.0.1:%(b)d; listen 127.0.0.1:%(c)d;
-        return 200 "hello";
-    }
-}
-"""
 UPSTREAMS = {
     "static": "server 127.0.0.1:%(a)d; server 127.0.0.1:%(b)d; server 127.0.0.1:%(c)d;",
     "service": "hivemind service=web;",
@@ -56,16 +37,12 @@ PROXY = HEAD + "".join(
         proxy_http_version 1.1;
         proxy_set_header Connection "";
         proxy_set_header Host $host;
-        location /status { hivemind_status; }
+        location = """ + MARK_PATH + """ { return 204; }
 """ + "".join(f"location = /{name}{kind} {{ proxy_pass http://{name}{kind}; }}\n"
               for name in UPSTREAMS for kind in KINDS) + """
     }
     include %(dir)s/""" + SITES + """;
 }
-"""
-MODULE = """
-load_module %(module)s;
-hivemind { key_file %(dir)s/key; token_file %(dir)s/nginx.token; include more*.conf; state %(state)s; socket %(dir)s/node.sock; }
 """
 # {pattern: replacement}. A variable of the module becomes a built-in variable that gives the same result for the
 # requests of this benchmark. The stock nginx does not start if a directive or variable is missing here.
@@ -80,31 +57,6 @@ STOCK_EQUIVALENTS = {
 }
 
 
-def create_nginx(stack, backend_ports):
-    """Returns an nginx that is not started yet, with the generated files in a directory that `stack` removes."""
-    nginx = Nginx(stack.enter_context(tempfile.TemporaryDirectory(prefix="hm-nginx-")), LINE_MODULE)
-    nginx.dir.chmod(0o755)
-    nginx.values.update(zip("abc", backend_ports))
-    nginx.values["generated"], tls_port = free_ports(2)
-    install_files(nginx.dir, nginx.values["generated"], tls_port)
-    return nginx
-
-
-def start_nginx(stack, nginx, config, dump_before=None):
-    """Runs nginx until `stack` closes. With `dump_before`, callgrind dumps its counters at each call of that function."""
-    def responds():
-        assert process.poll() is None, f"nginx exited: {nginx.log()}"
-        with contextlib.suppress(OSError):
-            return nginx.get("/status")
-
-    nginx.write(config)
-    callgrind = ["valgrind", "--tool=callgrind", f"--dump-before={dump_before}",
-                 f"--callgrind-out-file={nginx.dir}/counts.%p", f"--log-file={nginx.dir}/valgrind.%p"] if dump_before else []
-    process = stack.enter_context(subprocess.Popen([*callgrind, *nginx.command()]))
-    stack.callback(process.terminate)
-    until("nginx listens", responds, START_DEADLINE_S)
-
-
 def convert_to_stock(config):
     for pattern, replacement in STOCK_EQUIVALENTS.items():
         config = re.sub(pattern, replacement, config)
@@ -115,11 +67,12 @@ def start_stock_nginx(stack, backend_ports, loop_mark):
     """Returns a running nginx without the module. Its generated server sends `loop_mark` as the header CDN-Loop, and
     the header X-Request-ID. The module adds both without a directive."""
     nginx = create_nginx(stack, backend_ports)
+    add_generated_files(nginx)
     (nginx.dir / "tls.pem").write_text(CERTIFICATE)
     sites = convert_to_stock((nginx.dir / SITES).read_text())
     headers = f'proxy_set_header CDN-Loop "{loop_mark}"; proxy_set_header X-Request-ID $request_id;'
     nginx.write(sites.replace("proxy_set_header", f"{headers} proxy_set_header", 1), SITES)
-    start_nginx(stack, nginx, convert_to_stock(PROXY), "ngx_http_send_response")  # called by `return`
+    start_nginx(stack, nginx, convert_to_stock(PROXY))
     return nginx
 
 
@@ -152,24 +105,16 @@ def list_comparable_lines(request):
     return sorted(re.sub(r"^(X-Request-ID): [0-9a-f]{32}$", r"\1", request, flags=re.M).splitlines())
 
 
-def count_instructions(nginx, upstream):
-    """Returns the instructions for one request, after a warm-up."""
+def count_upstream(nginx, upstream):
     port, path = (nginx.values["generated"], "") if upstream == "generated" else (nginx.http, upstream)
-    for count in 50, REQUESTS:
-        nginx.get("/status")
-        out = subprocess.run(["ab", "-q", "-k", "-n", str(count), "-H", f"Host: {SITE}", f"http://127.0.0.1:{port}/{path}"],
-                             check=True, capture_output=True, text=True)
-        assert "Non-2xx" not in out.stdout, out.stdout
-    nginx.get("/status")
-    last = max(nginx.dir.glob("counts.*.*"), key=lambda file: int(file.suffix[1:]))
-    return int(re.search(r"^totals: (\d+)", last.read_text(), re.M)[1]) // REQUESTS
+    return count_instructions(nginx, port, [SITE], f"/{path}")[0]
 
 
 def print_comparison(nginx, stock, routes, backend_port):
     def list_rows(*names):
         return [name + kind for name in names for kind in KINDS] + ["generated"]
 
-    stock_counts = {upstream: count_instructions(stock, upstream) for upstream in list_rows(*UPSTREAMS)}
+    stock_counts = {upstream: count_upstream(stock, upstream) for upstream in list_rows(*UPSTREAMS)}
     for title, other_site, upstreams in [
             ("Instructions per request", [], list_rows(*UPSTREAMS)),
             ("While another site has an IP allowlist", ["closed wiki.example wiki"], list_rows("service", "vhost")),
@@ -177,17 +122,21 @@ def print_comparison(nginx, stock, routes, backend_port):
         expect(nginx.feed(*routes, *other_site), "ok")
         lines = [["upstream", "with the module", "stock nginx", "ratio"]]
         for upstream in upstreams:
-            count, stock_count = count_instructions(nginx, upstream), stock_counts[upstream]
+            count, stock_count = count_upstream(nginx, upstream), stock_counts[upstream]
             lines.append([upstream, str(count), str(stock_count), f"{count / stock_count:.2f}"])
         print(f"{title}:\n{align(lines, numbers=(1, 2, 3))}\n", flush=True)
 
 
 def main():
+    parser = argparse.ArgumentParser(prog="bench nginx_cost", description=__doc__)
+    parser.add_argument("--profiles", metavar="DIRECTORY", type=pathlib.Path, help="keep the profiles of the first table, for callgrind_annotate")
+    print(format_counts(count_workloads(parser.parse_args().profiles)), end="\n\n", flush=True)
     with contextlib.ExitStack() as stack:
         ports = free_ports(3)
         routes = [*(endpoint(port, host=f"h{port}") for port in ports), f"vhost {SITE} web"]
         nginx = create_nginx(stack, ports)
-        start_nginx(stack, nginx, MODULE + PROXY, "ngx_http_hivemind_send_status")
+        add_generated_files(nginx)
+        start_nginx(stack, nginx, MODULE + PROXY)
         expect(nginx.feed(*routes), "ok")
 
         request = capture_backend_request(nginx, ports)
@@ -196,7 +145,7 @@ def main():
                "the request from the stock nginx")
         print(f"The backend receives this request from both generated servers:\n{request}", end="", flush=True)
 
-        start_nginx(stack, create_nginx(stack, ports), BACKENDS)
+        start_nginx(stack, create_nginx(stack, ports), BACKENDS, is_counted=False)
         print_comparison(nginx, stock, routes, ports[0])
 
 

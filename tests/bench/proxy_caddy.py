@@ -4,7 +4,6 @@ import base64
 import concurrent.futures
 import contextlib
 import http.client
-import json
 import os
 import pathlib
 import random
@@ -15,21 +14,24 @@ import subprocess
 import time
 from collections.abc import Callable, Sequence
 
+import namespaces
 from block_machine import Machine, start_machine
 from cluster import DEADLINE_S, hivemind, until
 from figures import Figures
-from proxy_load import Candidate, as_candidate, measure_together, send_requests, start_server
+from proxy_load import Candidate, as_candidate, measure_together, send_tls_requests, start_server
+from proxy_peers import ADMIN, SHOP, TLS_PROTOCOLS, ZONE, StaticPeers, send_browser_requests
 from site_cluster import GeneratedProxy
 from site_file import apply, site
+from static_nginx import AUTHORIZATION, PASSWORD, USER, digest_password
 
-ZONE = "corp.internal"
-SHOP, ADMIN, FILES = f"shop.{ZONE}", f"admin.{ZONE}", f"files.{ZONE}"
-CADDY_PORT, FILES_PORT = 9180, 8300
-FILE_GOALS = {"4 KiB": (4096, 0.6), "1 MB": (10**6, 2.5)}  # the size, and the goal as a multiple of Caddy's time
+FILES = f"files.{ZONE}"
+CADDY_PORT, CADDY_TLS_PORT, FILES_PORT = 9180, 9183, 8300
+FILE_GOALS = {"4 KiB": (4096, 0.6), "1 MB": (10**6, 1.25)}  # the size, and the goal as a multiple of Caddy's time
 WRONG_PASSWORDS_PER_S, WRONG_PASSWORDS = 10, 30
 NEW_SITES = 9
 CADDYFILE = """{
     admin off
+    auto_https off
     http_port %(port)d
 }
 (logged) {
@@ -44,11 +46,12 @@ http://%(shop)s {
 http://%(admin)s {
     import logged
     basicauth {
-        alice %(hash)s
+        %(user)s %(hash)s
     }
     reverse_proxy %(backends)s
 }
-http://%(files)s {
+https://%(files)s:%(tls_port)d {
+    tls %(certificate)s %(certificate)s
     import logged
     root * %(root)s
     file_server
@@ -57,19 +60,20 @@ http://%(files)s {
 
 
 def format_credentials(password: str) -> str:
-    return "Basic " + base64.b64encode(f"alice:{password}".encode()).decode()
+    return "Basic " + base64.b64encode(f"{USER}:{password}".encode()).decode()
 
 
-def start_caddy(stack: contextlib.ExitStack, program: str, root: pathlib.Path, backend_ports: Sequence[int], password: str) -> Candidate:
+def start_caddy(stack: contextlib.ExitStack, program: str, root: pathlib.Path, backend_ports: Sequence[int], certificate: pathlib.Path) -> Candidate:
     directory = root.parent
-    hashed = subprocess.run([program, "hash-password"], input=f"{password}\n", check=True, capture_output=True, text=True).stdout.strip()
+    hashed = subprocess.run([program, "hash-password"], input=f"{PASSWORD}\n", check=True, capture_output=True, text=True).stdout.strip()
     (directory / "Caddyfile").write_text(CADDYFILE % {
         "port": CADDY_PORT, "directory": directory, "shop": SHOP, "admin": ADMIN, "files": FILES, "root": root,
+        "tls_port": CADDY_TLS_PORT, "certificate": certificate, "user": USER,
         "hash": hashed, "backends": " ".join(f"127.0.0.1:{port}" for port in backend_ports)})
     process = start_server(stack, [program, "run", "--config", directory / "Caddyfile"], CADDY_PORT, stderr=subprocess.DEVNULL,
                            env={"HOME": str(directory), "PATH": os.environ["PATH"]})
     stack.callback(process.kill)  # Caddy would first check all waiting passwords
-    return Candidate(process, CADDY_PORT)
+    return Candidate(process, CADDY_PORT, CADDY_TLS_PORT)
 
 
 def send_wrong_password(candidate: Candidate, number: int) -> None:
@@ -117,41 +121,47 @@ def measure_new_sites(machine: Machine) -> list[float]:
     return [measure(f"site-{number}.tls.{ZONE}") for number in range(NEW_SITES)]
 
 
-def add_caddy_rows(figures: Figures, rounds: int, program: str, static: Candidate, backend_ports: Sequence[int]) -> None:
-    """`static` is an nginx without a log that proxies SHOP to `backend_ports`."""
+def add_file_rows(figures: Figures, rounds: int, machine: Machine, caddy: Candidate, certificate: pathlib.Path) -> None:
     with contextlib.ExitStack() as stack:
-        machine = stack.enter_context(start_machine("sendfile on; tcp_nopush on;"))
-        second_proxy = stack.enter_context(GeneratedProxy(machine.node.cluster, "second", machine.node.port))
-        for proxy in machine.proxy, second_proxy:
-            proxy.reload_with({"conf.d/log.conf": f"hivemind_request_log {proxy.dir}/requests.log;"})
-        generated, second = as_candidate(machine.proxy), as_candidate(second_proxy)
-        user = json.loads(hivemind("password", "alice", "--format", "json").stdout)
+        namespaces.override_file(stack, machine.www, "/etc/hosts", f"127.0.0.1 localhost {FILES}\n")
+        until("the certificate is stored", lambda: hivemind("https", "add", certificate, certificate, "--socket", machine.proxy.dir / "socket").returncode == 0)
+        until("nginx serves the certificate", lambda: has_https(machine.proxy, ssl.create_default_context(cafile=certificate), SHOP))
+        for name, (size, goal) in FILE_GOALS.items():
+            loads = [(one, send_tls_requests, FILES, f"/{size}") for one in (as_candidate(machine.proxy), caddy)]
+            value, caddy_value = measure_together(rounds, *loads)
+            figures.add(f"file of {name} over HTTPS", value, "µs", peer="Caddy", peer_value=caddy_value, times=goal)
+
+
+def add_caddy_rows(figures: Figures, rounds: int, program: str, static: StaticPeers, backend_ports: Sequence[int]) -> None:
+    """The static peers proxy SHOP to `backend_ports`."""
+    with contextlib.ExitStack() as stack:
+        machine = stack.enter_context(start_machine(f"sendfile on; tcp_nopush on; {TLS_PROTOCOLS}"))
+        config = (machine.proxy.dir / "conf").read_text()
+        machine.proxy.reload_with({"conf.d/log.conf": f"hivemind_request_log {machine.proxy.dir}/requests.log;",
+                                   "conf": config.replace("access_log off;", f"access_log {machine.proxy.dir}/access.log;")})
+        generated = as_candidate(machine.proxy)
         root = machine.create("files", {str(size): random.Random(size).randbytes(size) for size, _ in FILE_GOALS.values()})
         machine.publish("files", FILES_PORT, root)
         for port in backend_ports:
             machine.run("announce", "shop", port)
             machine.run("announce", "admin", port)
-        apply(machine.node, site(SHOP, "shop"), site(ADMIN, "admin", login={"users": {"alice": user["digest"]}}))
-        caddy = start_caddy(stack, program, root, backend_ports, user["password"])
+        apply(machine.node, site(SHOP, "shop"), site(ADMIN, "admin", login={"users": {USER: digest_password()}}))
+        caddy = start_caddy(stack, program, root, backend_ports, static.certificate)
 
-        def add_request_rows(name: str, static_goal: float | None) -> None:
-            value, static_value, caddy_value = measure_together(rounds, *((one, send_requests, [SHOP]) for one in (generated, static, caddy)))
-            figures.add(name, value, "µs", peer="static nginx", peer_value=static_value, times=static_goal)
-            figures.add(name, value, "µs", peer="Caddy", peer_value=caddy_value, times=0.5)
+        logging = static.start(has_log=True)
+        peers = [("static nginx with access.log", logging, 1.12),
+                 ("the same without keepalive", static.start(has_log=True, keeps_alive=False), 0.5), ("Caddy", caddy, 0.2)]
+        candidates = [generated, *(candidate for _, candidate, _ in peers)]
+        value, *peer_values = measure_together(rounds, *((one, send_browser_requests, [SHOP]) for one in candidates))
+        for (peer, _, goal), peer_value in zip(peers, peer_values):
+            figures.add("one site, default installation", value, "µs", peer=peer, peer_value=peer_value, times=goal)
 
-        add_request_rows("one site with the request log", 1.3)
+        # `bench nginx_cost` has the goal for a password.
+        value, static_value = measure_together(rounds, *((one, send_browser_requests, [ADMIN], AUTHORIZATION) for one in (generated, logging)))
+        figures.add("password, default installation", value, "µs", peer="static nginx with access.log", peer_value=static_value)
 
-        header = f"Authorization: {format_credentials(user['password'])}"
-        protected, unprotected = measure_together(rounds, (generated, send_requests, [ADMIN], "/", header), (second, send_requests, [SHOP]))
-        figures.add("added by a password", protected - unprotected, "µs", goal=3)
-
-        for name, (size, goal) in FILE_GOALS.items():
-            value, caddy_value = measure_together(rounds, *((one, send_requests, [FILES], f"/{size}") for one in (generated, caddy)))
-            figures.add(f"file of {name}", value, "µs", peer="Caddy", peer_value=caddy_value, times=goal)
-
-        config = (machine.proxy.dir / "conf").read_text()
-        machine.proxy.reload_with({"conf": config.replace("access_log off;", f"access_log {machine.proxy.dir}/access.log;")})
-        add_request_rows("one site with the request log and access.log", None)
+        machine.proxy.reload_with({"conf": config})  # like Caddy, nginx now writes one log
+        add_file_rows(figures, rounds, machine, caddy, static.certificate)
 
         seconds = measure_new_sites(machine)
         summaries: dict[str, Callable[[list[float]], float]] = {"median": statistics.median, "max": max}

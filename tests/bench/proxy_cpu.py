@@ -18,34 +18,21 @@ import namespaces
 from cluster import DEADLINE_S, Cluster, hivemind, until
 from figures import Figures
 from proxy_caddy import SHOP, ZONE, add_caddy_rows
-from proxy_load import CONNECTIONS, CONNECTIONS_MAX, EVENTS, Candidate, as_candidate, measure_together, send_requests, start_nginx, start_server
+from proxy_load import CONNECTIONS, CONNECTIONS_MAX, EVENTS, Candidate, as_candidate, measure_together, start_nginx, start_server
+from proxy_peers import ALLOWLISTS, TLS_PROTOCOLS, WIKI, StaticPeers, send_browser_requests, send_uploads
 from site_cluster import GeneratedProxy
 from site_file import apply, site
 
-WIKI = f"wiki.{ZONE}"
 HANDSHAKES_PER_ROUND = 500
 SITES_PER_COMMIT = 1000
-# Each site has its own list of 200 networks, and the client's address is the last.
-ALLOWLISTS = {f"office-{site}.{ZONE}": [*(f"13.{number}.{site}.0/24" for number in range(199)), "127.0.0.1"] for site in range(50)}
+UPLOAD_GOALS = {"50 KB": (50_000, 1.0), "1 MB": (10**6, 1.6)}  # the size, and the goal as a multiple of HAProxy's time
 TLS_NAMES = [f"site-{number}.{ZONE}" for number in range(5000)]
 
 # The benchmark has its own network namespace. These ports are below those that free_ports() gives to the generated nginx.
 NODE_PORT, LOGIN_PORT, SHOP_PORTS = 9610, 4180, (8001, 8002, 8003)
 BUSY_SERVICES = {f"app-{number}": 7000 + number for number in range(250)}
-STATIC_PORTS, HAPROXY_PORTS = (8080, 8443), (9080, 9443)  # HTTP and HTTPS
+HAPROXY_PORTS = 9080, 9443  # HTTP and HTTPS
 
-TLS_PROTOCOLS = "ssl_protocols TLSv1.2 TLSv1.3;"
-STATIC_SETTINGS = """
-    %(protocols)s ssl_certificate %(certificate)s; ssl_certificate_key %(certificate)s;
-    server_names_hash_max_size 4096;
-    map $http_upgrade $connection_upgrade { default upgrade; '' ''; }
-    proxy_http_version 1.1;
-    proxy_set_header Host $host;
-    proxy_set_header Upgrade $http_upgrade;
-    proxy_set_header Connection $connection_upgrade;
-    proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
-    proxy_set_header X-Forwarded-Proto $scheme;
-"""
 HAPROXY_SETTINGS = """
 global
     nbthread 1
@@ -66,25 +53,15 @@ frontend sites
 
 
 def start_backends(stack, directory):
-    """Starts the applications, and a login service that admits every client with a short body."""
+    """Starts the applications, and a login service that admits every client with a short body. /upload reads its body before it responds."""
     listen = "".join(f"listen {port}; " for port in (LOGIN_PORT, *SHOP_PORTS, *BUSY_SERVICES.values()))
-    start_nginx(stack, directory / "backends.conf", f'server {{ {listen} return 200 "hello"; }}', LOGIN_PORT)
+    upload = f'client_body_buffer_size 2m; proxy_pass_request_body off; proxy_set_header Content-Length ""; proxy_pass http://127.0.0.1:{LOGIN_PORT}/;'
+    start_nginx(stack, directory / "backends.conf", f'server {{ {listen} location / {{ return 200 "hello"; }} location = /upload {{ {upload} }} }}', LOGIN_PORT)
 
 
 def list_services():
     """Returns {service: its ports}."""
     return {"shop": SHOP_PORTS, **{name: [port] for name, port in BUSY_SERVICES.items()}}
-
-
-def start_static_nginx(stack, directory, certificate):
-    """Each service has its own upstream and server. The first server is the default, and so receives TLS_NAMES."""
-    http_port, tls_port = STATIC_PORTS
-    config = STATIC_SETTINGS % {"protocols": TLS_PROTOCOLS, "certificate": certificate}
-    for name, ports in list_services().items():
-        servers = "".join(f"server 127.0.0.1:{port}; " for port in ports)
-        config += (f"upstream {name} {{ {servers} keepalive 64; keepalive_timeout 1s; }}\n"
-                   f"server {{ listen {http_port}; listen {tls_port} ssl; server_name {name}.{ZONE}; location / {{ proxy_pass http://{name}; }} }}\n")
-    return Candidate(start_nginx(stack, directory / "static.conf", config, http_port), http_port, tls_port)
 
 
 def start_haproxy(stack, directory, certificate):
@@ -162,7 +139,8 @@ def run_workloads(stack, rounds, caddy):
     certificate = create_certificate(cluster.dir)
     clients = Clients(certificate)
     start_backends(stack, cluster.dir)
-    static = start_static_nginx(stack, cluster.dir, certificate)
+    static = StaticPeers(stack, certificate, list_services(), LOGIN_PORT)
+    bare, with_id = static.start(), static.start(sends_id=True)
     haproxy = start_haproxy(stack, cluster.dir, certificate)
     node = start_node(cluster)
     proxy = start_generated_nginx(stack, cluster)
@@ -172,35 +150,33 @@ def run_workloads(stack, rounds, caddy):
                       f"Each proxy has one worker or thread, and nginx and HAProxy have a limit of {CONNECTIONS_MAX} connections.",
                       f"In the rows beside Caddy {caddy_version}, Hivemind writes its request log, and Caddy writes its access log. No other row has a log.",
                       "The static nginx has `keepalive 64` in the upstream of each service, and HAProxy has `http-reuse always`.",
-                      "The static nginx checks no login and no allowlist.",
+                      "The static nginx applies the same rule, with `allow`, `auth_basic` or `auth_request`.",
+                      "In a default installation, nginx also writes `access.log`, and so does the static nginx beside it.",
+                      "Requests for pages have the headers of a browser, and Hivemind's table always has a rule.",
                       "TLS uses version 1.3, an ECDSA certificate with P-256, and OpenSSL without its configuration file.")
 
-    def add_rows(name, value, static_value, haproxy_value=None, goal=None):
-        figures.add(name, value, "µs", peer="static nginx", peer_value=static_value, times=goal)
-        if haproxy_value:
-            figures.add(name, value, "µs", peer="HAProxy", peer_value=haproxy_value)
+    def add_rows(name, goal, peers, *load):
+        """The goal applies to the first peer."""
+        value, *peer_values = measure_together(rounds, *((candidate, *load) for candidate in (generated, *peers.values())))
+        for number, (peer, peer_value) in enumerate(zip(peers, peer_values)):
+            figures.add(name, value, "µs", peer=peer, peer_value=peer_value, times=None if number else goal)
 
-    loads = [(candidate, send_requests, [SHOP]) for candidate in (generated, static, haproxy)]
-    add_rows("one site", *measure_together(rounds, *loads), goal=1.25)
-
-    hosts = [f"{name}.{ZONE}" for name in BUSY_SERVICES]
-    loads = [(candidate, send_requests, hosts) for candidate in (generated, static, haproxy)]
-    add_rows(f"{len(hosts)} busy services", *measure_together(rounds, *loads), goal=1.25)
-
-    apply(node, site(WIKI, "wiki", login={"service": "sso", "path": "/check"}))
-    loads = [(generated, send_requests, [WIKI]), (static, send_requests, [SHOP])]
-    add_rows("login whose answer has a body", *measure_together(rounds, *loads), goal=2.3)
-
-    apply(node, *(site(name, "office", allow=networks) for name, networks in ALLOWLISTS.items()))
-    loads = [(generated, send_requests, list(ALLOWLISTS)), (static, send_requests, [SHOP])]
-    add_rows(f"allowlist of 200 networks, {len(ALLOWLISTS)} sites", *measure_together(rounds, *loads), goal=1.5)
+    fair_peer = {"static nginx with a request ID": with_id}
+    all_peers = {**fair_peer, "bare static nginx": bare, "HAProxy": haproxy}
+    apply(node, site(WIKI, "wiki", login={"service": "sso", "path": "/check"}),
+          *(site(name, "office", allow=networks) for name, networks in ALLOWLISTS.items()))
+    add_rows("one site", 1.05, all_peers, send_browser_requests, [SHOP])
+    add_rows(f"{len(BUSY_SERVICES)} busy services", 1.05, all_peers, send_browser_requests, [f"{name}.{ZONE}" for name in BUSY_SERVICES])
+    add_rows(f"allowlist of 200 networks, {len(ALLOWLISTS)} sites", 1.05, fair_peer, send_browser_requests, list(ALLOWLISTS))
+    add_rows("login whose answer has a body", 1.0, fair_peer, send_browser_requests, [WIKI])
+    for name, (size, goal) in UPLOAD_GOALS.items():
+        add_rows(f"upload of {name}", goal, {"HAProxy": haproxy, **fair_peer}, send_uploads, size)
 
     for first in range(0, len(TLS_NAMES), SITES_PER_COMMIT):
         apply(node, *(site(name, "site") for name in TLS_NAMES[first:first + SITES_PER_COMMIT]))
     until("the certificate is stored", lambda: hivemind("https", "add", certificate, certificate, "--socket", proxy.dir / "socket").returncode == 0)
     until("nginx serves the certificate", lambda: clients.trusts(generated))
-    loads = [(candidate, clients.send_handshakes) for candidate in (generated, static, haproxy)]
-    add_rows(f"TLS handshake and request, {len(TLS_NAMES)} names", *measure_together(rounds, *loads), goal=1.25)
+    add_rows(f"TLS handshake and request, {len(TLS_NAMES)} names", 1.1, {"static nginx": bare, "HAProxy": haproxy}, clients.send_handshakes)
 
     add_caddy_rows(figures, rounds, caddy, static, SHOP_PORTS)
     return figures

@@ -65,15 +65,23 @@ def start_nginx(stack: contextlib.ExitStack, path: pathlib.Path, http_block: str
     return start_server(stack, nginx_command("stderr", "-c", path), port)
 
 
-def send_requests(candidate: Candidate, hosts: Sequence[str], path: str = "/", header: str = "") -> int:
-    """Requests the hosts in turn for two seconds. Returns the number of requests, all of which must succeed."""
-    report = subprocess.run(["wrk", "--threads", "1", "--connections", str(CONNECTIONS), "--duration", "2s", "--timeout", "10s",
-                             *(["--header", header] if header else []), "--script", WRK_SCRIPT,
-                             f"http://127.0.0.1:{candidate.http_port}{path}", "--", *hosts],
+def run_wrk(*arguments: str | pathlib.Path) -> int:
+    """Sends requests for two seconds. Returns their number; all of them must succeed."""
+    report = subprocess.run(["wrk", "--threads", "1", "--connections", str(CONNECTIONS), "--duration", "2s", "--timeout", "10s", *arguments],
                             check=True, capture_output=True, text=True).stdout
     count = re.search(r"(\d+) requests in", report)
     assert count and "Non-2xx" not in report and "Socket errors" not in report, report
     return int(count[1])
+
+
+def send_requests(candidate: Candidate, hosts: Sequence[str], path: str = "/", header: str = "") -> int:
+    """Requests the hosts in turn, and returns the number of requests."""
+    return run_wrk(*(["--header", header] if header else []), "--script", WRK_SCRIPT, f"http://127.0.0.1:{candidate.http_port}{path}", "--", *hosts)
+
+
+def send_tls_requests(candidate: Candidate, host: str, path: str) -> int:
+    """`host` must resolve to 127.0.0.1, because wrk sends the name of the URL in the handshake. Connections are kept alive."""
+    return run_wrk(f"https://{host}:{candidate.tls_port}{path}")
 
 
 def measure_together(rounds: int, *loads: tuple[Any, ...]) -> list[float]:

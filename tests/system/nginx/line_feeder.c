@@ -5,12 +5,14 @@
  *    vhost NAME SERVICE
  *    closed NAME SERVICE        a virtual host and service that allow only 127.0.0.2
  *    tuned NAME SERVICE         a virtual host with a route, whose service has sticky sessions
+ *    declared NAME SERVICE RULES  a declared site, whose rules have '|' for each newline
  *    commit                     publishes the table, and returns the status ("ok")
  *
  * STATE is passing, suspect or draining; failing, marked and braked mean suspect for that reason.
  * The UDP socket echoes datagrams. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
+#include "core/sites/site_access.h"
 #include "ngx_hivemind/node/feeder.h"
 
 #include <stdio.h>
@@ -62,6 +64,19 @@ static const struct site_verb {
     {"tuned", "\ndeclared\nroute=/api=api", "\nsticky"},
 };
 
+/* `rules` may begin with a space. */
+static void add_declared_site(struct client *client, const char *name, const char *service_name,
+                              char *rules)
+{
+    const struct hm_name service = hm_name_of(service_name);
+    rules += strspn(rules, " ");
+    for (char *bar; (bar = strchr(rules, '|'));) {
+        *bar = '\n';
+    }
+    hm_route_put_vhost(&client->vhosts, hm_bytes_of_text(name), &service, HM_SITE_DECLARED,
+                       hm_bytes_of_text(rules));
+}
+
 static enum hm_status add(struct client *client, char *line)
 {
     char verb[16] = "", name[256] = "", second[64] = "", state[16] = "", host[64] = "";
@@ -72,6 +87,11 @@ static enum hm_status add(struct client *client, char *line)
     struct hm_table_endpoint endpoint = {0};
     sscanf(line, "%15s %255s %63s %u %15s %63s %63s", verb, name, second, &weight, state, host,
            location);
+    if (strcmp(verb, "declared") == 0) {
+        add_declared_site(client, name, second,
+                          line + strlen(verb) + strlen(name) + strlen(second) + 2);
+        return HM_OK;
+    }
     const struct site_verb *site =
         HM_FIND(site_verbs, HM_COUNT(site_verbs), one, strcmp(one->verb, verb) == 0);
     if (site) {

@@ -27,7 +27,8 @@ from peer_etcd import Etcd
 from peer_redis import Redis
 from processes import busy_percent, memory_kib
 
-# Workload: (clients, goals). Goals are multiples of Redis's result.
+# Workload: (clients, goals). Goals are multiples of etcd's result, because etcd also keeps its indexes on disk.
+# Redis only appends to a log, and keeps its data in memory.
 MEASURES = {"1 writer": (1, {"p50": 1.0}), "64 writers": (64, {"rate": 1.0})}
 VALUE_BYTES = 200
 FOLLOWED = 200
@@ -88,7 +89,7 @@ def writes(sides, figures, options):
             ours, *peers = [percentile([one[key] for one in results[side.name, name]], 50) * scale for side in sides]
             for side, peer in zip(sides[1:], peers):
                 figures.add(f"{name}: {what}", ours, unit, None, side.name, peer,
-                            goals.get(what) if side.name == "redis" else None, what == "rate")
+                            goals.get(what) if side.name == "etcd" else None, what == "rate")
 
 
 def follow(side, figures):
