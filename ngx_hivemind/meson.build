@@ -58,6 +58,7 @@ nginx_http_names = nginx_both_names + [
   'http/servers/exempt_servers.c',
   'http/servers/file_cache.c',
   'http/servers/file_validators.c',
+  'http/servers/front_controller.c',
   'http/servers/header_buffers.c',
   'http/servers/relay_servers.c',
   'http/servers/server_selection.c',

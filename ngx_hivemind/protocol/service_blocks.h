@@ -11,6 +11,9 @@
  * also protects the directories that .htaccess denies. An older module cannot do that, and does not
  * know the name, so it leaves `deny all` in force. */
 #define HM_NGINX_PHP_NAME "hivemind.php"
+/* Such a block sets this variable to the name of its service when a missing path is about to run
+ * /index.php. */
+#define HM_NGINX_PHP_SERVICE_VARIABLE "hivemind_php_service"
 
 /* The response header in which a block of `--files` names the file that it sends in place of the
  * requested path. A value without a leading slash is appended to the requested path. */

@@ -7,6 +7,7 @@
 #include "ngx_hivemind/http/servers/block_sockets.h"
 #include "ngx_hivemind/http/servers/denied_directories.h"
 #include "ngx_hivemind/http/servers/file_validators.h"
+#include "ngx_hivemind/http/servers/front_controller.h"
 #include "ngx_hivemind/protocol/service_blocks.h"
 
 /* The longest timeout that a 32-bit nginx can represent, in whole days. */
@@ -108,6 +109,7 @@ static const struct {
     {NGX_HTTP_POST_READ_PHASE, ngx_http_hivemind_check_directories},
     {NGX_HTTP_POST_READ_PHASE, check_peer},
     {NGX_HTTP_PREACCESS_PHASE, ngx_http_hivemind_check_block_socket},
+    {NGX_HTTP_PREACCESS_PHASE, ngx_http_hivemind_check_front_controller},
     {NGX_HTTP_ACCESS_PHASE, grant_access},
     {NGX_HTTP_CONTENT_PHASE, ngx_http_hivemind_send_block_file},
 };

@@ -1,9 +1,11 @@
 """`announce --php`: which script runs for a path, what the script learns, and what never leaves the machine."""
 
+import base64
 import contextlib
 import http.client
 import json
 import subprocess
+from urllib.parse import unquote
 
 import pytest
 
@@ -12,7 +14,7 @@ from block_machine import is_open, start_machine
 from cluster import DEADLINE_S, until
 from nginx_program import nginx_command
 from php_pool import run_php
-from site_file import apply, route, site
+from site_file import apply, force, route, site
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module", "php-fpm"), pytest.mark.namespaces("net")]
 
@@ -26,7 +28,8 @@ SCRIPTS = ("index.php", "who.php", "admin/index.php", "admin/users.php", "admin/
 REFUSED_SCRIPTS = ("uploads/new.php", "uploads/index.php", "a/Storage/b/new.php", "x.PHP/uploads/new.php", ".git/hook.php", ".php", "vendor/tool.php",
                    "setup/index.php", "lib.php/run.php")
 SECRETS = (".env", ".well-known/.key", "config.php.bak", "config.php~", "old.PHP", "old.php5", "view.phtml", "db.inc", "db.inc.orig", "vendor/list.txt",
-           "lib.php/.env", "lib.php/db.inc")
+           "lib.php/.env", "lib.php/db.inc", "config.php.save.1", "config.php.swp", "config.php_old", "config.php.2026-01-31", "config.php.dpkg-old",
+           "config.php.orig~", "config.php.BACKUP2", "%23config.php%23")
 FILES = {"site.css": "css", "docs/index.html": "manual", "private/index.html": "SECRET", "lib.php/style.css": "style", "uploads/photo.jpg": "<?php photo",
          "notes.md": "notes", ".well-known/security.txt": "contact"}
 
@@ -35,7 +38,7 @@ FILES = {"site.css": "css", "docs/index.html": "manual", "private/index.html": "
 def machine():
     with start_machine(INHERITED) as started:
         started.socket = started.www / "php; {é} #.sock"
-        started.root = started.create('wi "ki; {é} #\\', dict.fromkeys(SCRIPTS + REFUSED_SCRIPTS, SCRIPT) | dict.fromkeys(SECRETS, "SECRET") | FILES)
+        started.root = started.create('wi "ki; {é} #\\', dict.fromkeys(SCRIPTS + REFUSED_SCRIPTS, SCRIPT) | dict.fromkeys(map(unquote, SECRETS), "SECRET") | FILES)
         with run_php(started.socket, "-n", "-d", "zend_extension=opcache", "-d", "opcache.validate_timestamps=0", "-d", "opcache.file_update_protection=0"):
             started.run("announce", "wiki", PORT, "--files", started.root, "--php", started.socket, "--hide", "vendor", "--hide", "setup/index.php",
                         "--wait-healthy=20s")
@@ -90,6 +93,43 @@ def test_no_other_spelling_avoids_an_allowlist(machine):
                  "/admin/ajax.php/../users.php", "/admin/ajax.php%2f..%2fusers.php", "/admin/ajax.php/%2e%2e/"):
         assert describe(machine, path) in ("400", "403"), path
     assert describe(machine, "/private/") == "404"
+
+
+def test_a_public_route_to_files_does_not_open_the_front_controller(machine):
+    script = '<?php file_put_contents(__DIR__ . "/runs", "x", FILE_APPEND); echo "page";'
+    root = machine.create("notes", {"index.php": script, "runs": "", "assets/a.css": "css", "logo.png": "png", "team/a.css": "css"})
+    (root / "runs").chmod(0o666)
+    machine.run("announce", "notes", 8084, "--files", root, "--php", machine.socket, "--wait-healthy=20s")
+    user = machine.node.json("password", "alice")
+    login = {"users": {"alice": user["digest"]}}
+    password = "Basic " + base64.b64encode(f"alice:{user['password']}".encode()).decode()
+    routes = [route(prefix, login="none") for prefix in ("/assets", "/assets/thumbnails", "/logo.png", "/feed")]
+    routes.append(route("/team", login={"users": {**login["users"], "bob": user["digest"]}}))
+    force(machine.node, site("team.corp.internal", "notes", *routes, login=login), site("cdn.corp.internal", "other", route("/assets", "notes")))
+
+    def assert_files_only(name, *paths):
+        runs = (root / "runs").read_text()
+        assert machine.get(name, "/assets/a.css") == "200 css"
+        for path in "/assets/gone?p=7", "/assets", "/assets/", "/assets/gone.php/a", "/assets/.env", "/assets/a.css/a", *paths:
+            assert [machine.request(name, path, method)[0] for method in ("GET", "POST")] == [404, 404], (name, path)
+        assert (root / "runs").read_text() == runs
+
+    assert_files_only("team", "/logo.png/a")
+    assert_files_only("cdn", "/%61ssets/gone")
+    assert "the route for /assets opens only existing files" in (machine.proxy.dir / "log").read_text()
+    for path in "/feed", "/feed/atom?p=7", "/assets/thumbnails/a.png":
+        assert machine.get("team", path) == "200 page", path
+    for path in "/", "/a/b", "/team/members":
+        assert machine.request("team", path)[0] == 401 and machine.request("team", path, Authorization=password)[::2] == (200, b"page"), path
+
+    # The service's guards now admit everyone, but the first site keeps its login.
+    force(machine.node, site("open.corp.internal", "notes"))
+    assert machine.get("open", "/assets/gone") == "200 page"
+    assert_files_only("team", "/logo.png/a")
+    assert machine.get("team", "/feed") == "200 page"
+    for name in "team", "cdn", "open":
+        machine.run("site", "delete", f"{name}.corp.internal", "--force")
+    machine.run("withdraw", "notes")
 
 
 def test_a_script_sees_its_client_and_no_forged_identity(machine):

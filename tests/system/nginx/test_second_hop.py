@@ -88,8 +88,8 @@ def test_a_page_needs_no_extension_and_keeps_its_rules(machine):
 
 def test_php_source_and_hidden_paths_are_missing_and_types_are_known(machine):
     odd = 'a "b"; {é} #(c|.+)\\'
-    secrets = "index.php", "a.PHP", "a.php7", "a.phtml", "a.php~", "a.php.bak", "a.Php.DIST", "vendor/lib.js", "notes.txt", f"{odd}/key"
-    served = "a.inc", "a.php.txt", "vendors/lib.js", "sub/vendor/lib.js", "notes-txt"
+    secrets = "index.php", "a.PHP", "a.php7", "a.phtml", "a.php~", "a.php.bak", "a.Php.DIST", "a.php.save.1", "vendor/lib.js", "notes.txt", f"{odd}/key"
+    served = "a.inc", "a.php.txt", "a.php.1.js", "vendors/lib.js", "sub/vendor/lib.js", "notes-txt"
     types = {"cjs": "text/javascript", "vtt": "text/vtt", "xsl": "application/xslt+xml", "ics": "text/calendar", "csv": "text/csv",
              "md": "text/markdown", "ttf": "font/ttf"}
     root = machine.create("tree", dict.fromkeys([*secrets, *served, "index.html", *(f"a.{extension}" for extension in types)], "file"))

@@ -5,6 +5,7 @@
 #include "modules/commands/nginx/blocks/link_search.h"
 #include "modules/commands/nginx/blocks/static_files.h"
 #include "ngx_hivemind/config_reader/htaccess.h"
+#include "ngx_hivemind/protocol/service_blocks.h"
 
 #include <pwd.h>
 #include <stdlib.h>
@@ -113,9 +114,13 @@ static void write_scripts(const struct hm_block_definition *block, struct hm_buf
              "        if ($hivemind_php_script ~* \"/(uploads|storage)/\") { return 418; }\n"
              "        try_files $hivemind_php_script @no_script;\n");
     write_handler(block, out);
-    hm_buf_append_text(out, "    location @front_controller {\n"
-                            "        set $hivemind_php_rest \"\";\n"
-                            "        try_files /index.php =404;\n");
+    hm_buf_printf(out,
+                  "    location @front_controller {\n"
+                  "        # The module refuses a path whose route opens only files.\n"
+                  "        set $" HM_NGINX_PHP_SERVICE_VARIABLE " %s;\n"
+                  "        set $hivemind_php_rest \"\";\n"
+                  "        try_files /index.php =404;\n",
+                  block->service.text);
     write_handler(block, out);
 }
 

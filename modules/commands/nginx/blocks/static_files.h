@@ -9,8 +9,12 @@
 /* Regular expressions for paths that are never sent. The second ignores letter case, and matches
  * files with one of the `extensions`, and the copies that editors and installers leave. */
 #define HM_DOT_PATTERN                "/\\.(?!" HM_SERVED_DOT_NAME "(/|\\z))"
-#define HM_SOURCE_PATTERN(extensions) "\\.(?i:(" extensions ")(~|\\.(bak|old|orig|save|dist))?)\\z"
+#define HM_SOURCE_PATTERN(extensions) "\\.(?i:(" extensions ")" HM_COPY_PATTERN ")\\z"
 #define HM_PHP_EXTENSIONS             "php\\d?|phtml"
+/* The ending of such a copy: any sequence of punctuation, digits and these words. */
+#define HM_COPY_PATTERN                                                                      \
+    "(?:[-._~#](?:[-._~#\\d]++|backup|bak|bkp?|copy|default|disabled|dist|dpkg|example|new|" \
+    "off|old|original|orig|rej|rpm|sample|saved?|sw[a-p]|te?mp|ucf)*+)?"
 
 /* The directives that handle a missing file, as lines of a location. Each text may be empty. */
 struct hm_missing_files {
