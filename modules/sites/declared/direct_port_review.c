@@ -23,6 +23,7 @@ struct port_search {
     struct hm_destination destination;
     struct hm_buf *addresses;
     size_t count;
+    struct hm_addr listed[LISTED_ADDRESSES_MAX];
 };
 
 static void add_direct_port(void *context, const struct hm_module_instance *instance)
@@ -36,7 +37,13 @@ static void add_direct_port(void *context, const struct hm_module_instance *inst
         !hm_instance_serves(&scope, &search->destination)) {
         return;
     }
+    /* Every nginx machine announces the address of an appliance. */
+    if (HM_FIND(search->listed, hm_min(search->count, HM_COUNT(search->listed)), listed,
+                hm_addr_equal(listed, instance->addr))) {
+        return;
+    }
     if (search->count < LISTED_ADDRESSES_MAX) {
+        search->listed[search->count] = *instance->addr;
         hm_buf_printf(search->addresses, "%s%s", search->count ? ", " : "",
                       HM_ADDR_TEXT(instance->addr));
     }

@@ -123,7 +123,10 @@ def test_site_apply_names_the_ways_around_a_new_restriction():
         control = machines.first
         for service, port, options in ("shop", 8080, ()), ("shop", 8081, ("--vhost", "preview.corp.internal")), ("api", 9000, ()):
             announce(machines.second, service, port, "--check", "none", *options)
+        for host in control, machines.second:
+            announce(host, "films", 8096, "--address", DEVICE, "--check", "none")
         wait_until_applied(control, machines.second)
+        assert list_ports({"name": "films.corp.internal", "service": "films", "allow": ["private"]}).count(DEVICE) == 1
         api = route("/api", "api")
         assert not list_ports(site(SHOP, "shop", api))
         warning = list_ports(site(SHOP, "shop", api | {"allow": "private"}))
