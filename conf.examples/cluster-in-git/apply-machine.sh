@@ -6,11 +6,18 @@ cd "$(dirname "$0")"
 # copy_to DIRECTORY: the prefix distinguishes these files from the files that Hivemind writes.
 copy_to() {
     mkdir -p "$1"
+    rm -f "$1"/git-*.yaml.new
+    # Write all files before replacing any, because a full disk would leave a truncated file.
+    for file in conf.d/*.yaml; do
+        if [ -e "$file" ] && ! cmp -s "$file" "$1/git-${file##*/}"; then
+            install -o root -g root -m 644 "$file" "$1/git-${file##*/}.new"
+        fi
+    done
+    for file in "$1"/git-*.yaml.new; do
+        [ ! -e "$file" ] || mv "$file" "${file%.new}"
+    done
     for file in "$1"/git-*.yaml; do
         [ -e "conf.d/${file##*/git-}" ] || rm -f "$file"
-    done
-    for file in conf.d/*.yaml; do
-        [ ! -e "$file" ] || install --compare -o root -g root -m 644 "$file" "$1/git-${file##*/}"
     done
 }
 

@@ -5,3 +5,5 @@ sites:
     allow: any
     routes: [{prefix: /api, service: api}]
   - {name: films.corp.internal, service: films, allow: [private]}
+  # A former name, which only redirects.
+  - {name: portal.corp.internal, redirect: "https://app.corp.internal"}

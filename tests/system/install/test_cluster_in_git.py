@@ -98,6 +98,7 @@ def test_the_directory_of_the_guide_is_applied_twice():
         for host in hosts:
             await_sites(host)
         until("each machine has every service", lambda: len(re.findall("^(app|api|films) .* passing ", first.run("hivemind services").stdout, re.M)) == 9, SETTLE_S)
+        until("the former name redirects", lambda: fetch(first, "portal") == 308, SETTLE_S)
         before = take_snapshot()
         apply_directory()
         assert take_snapshot() == before
@@ -105,6 +106,13 @@ def test_the_directory_of_the_guide_is_applied_twice():
         first.run("echo 'services: [{name: typo}]' >/root/cluster/conf.d/typo.yaml")
         refused = first.run(f"cd; {apply_machine}", check=False)
         assert refused.returncode == 2 and "git-typo.yaml:1:" in refused.stderr and take_snapshot() == before, refused
+        # A full disk leaves the installed files whole. The script's trial copy is on another file system.
+        filled = first.run(f"""cd; rm cluster/conf.d/typo.yaml; cp -a /etc/hivemind/conf.d saved; unshare --mount sh -ec '
+            mount -t tmpfs -o size=64k,mode=755 none /etc/hivemind/conf.d; cp -a saved/. /etc/hivemind/conf.d
+            cat /dev/zero >/etc/hivemind/conf.d/filler || true
+            yes "# a comment" | head -1000 >>cluster/conf.d/services.yaml
+            {apply_machine.strip()} || cmp saved/git-services.yaml /etc/hivemind/conf.d/git-services.yaml'""")
+        assert "git-services.yaml.new" in filled.stderr, filled
         for host in hosts:
             host.run("cd /root/cluster && rm -f conf.d/typo.yaml && sed -i '/name: api/d' conf.d/services.yaml && sed -i '/routes:/d' sites.yaml")
         apply_directory()
