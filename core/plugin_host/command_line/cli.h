@@ -136,7 +136,7 @@ struct hm_command {
     const struct argp_option *options;    /* excluding the common options */
     const struct hm_operation *operation; /* NULL: the command is not in operations.def */
     size_t context_bytes;                 /* size of hm_invocation.own */
-    /* Called for each option, in order, so that an option may be repeated. May be NULL. */
+    /* Gets each option in order, then ARGP_KEY_END if an argument is missing. May be NULL. */
     void (*option)(struct hm_invocation *invocation, int key, char *text, struct argp_state *state);
     /* Called after parsing. Ends the program with argp_error if something is wrong. May be NULL. */
     void (*check)(struct hm_invocation *invocation, struct argp_state *state);

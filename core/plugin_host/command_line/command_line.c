@@ -414,6 +414,9 @@ static error_t parse_option(int key, char *arg, struct argp_state *state)
         return 0;
     case ARGP_KEY_END:
         if (state->arg_num < argument_count(command, true)) {
+            if (command->option) {
+                command->option(invocation, ARGP_KEY_END, nullptr, state);
+            }
             hm_refuse_arguments(command, state, NULL);
         }
         if (command->check) {

@@ -216,6 +216,11 @@ static void parse_option(struct hm_invocation *invocation, int key, char *text,
     case HM_KEY_HIDE:
         hm_block_options_add_hidden(&own->block, text, state);
         break;
+    case ARGP_KEY_END:
+        if (invocation->words[0] && !hm_invocation_option(invocation, KEY_LABEL)) {
+            hm_block_options_suggest_port(invocation, state);
+        }
+        break;
     case KEY_ADDRESS:
         hm_buf_printf(&tag, HM_ADDRESS_TAG "%.50s", text);
         add_tag(own, "--address", hm_buf_text(&tag), state);

@@ -1,6 +1,8 @@
 #include "modules/commands/services/block_options.h"
 
+#include "core/plugin_host/loading/installation.h"
 #include "core/service/tags/relay_tag.h"
+#include "modules/commands/services/port_suggestion.h"
 #include "modules/lib/definitions/service_entries.h"
 
 #include <stdio.h>
@@ -17,6 +19,18 @@ void hm_block_options_add_hidden(struct hm_block_options *options, const char *t
         return;
     }
     options->hide[options->hide_count++] = text;
+}
+
+void hm_block_options_suggest_port(const struct hm_invocation *invocation, struct argp_state *state)
+{
+    const char *to = hm_invocation_option(invocation, HM_KEY_TO);
+    if (!to && !hm_invocation_option(invocation, HM_KEY_FILES)) {
+        return;
+    }
+    const struct hm_name service = hm_option_service(state, invocation->words[0]);
+    argp_error(state,
+               "expected NAME PORT: nginx needs a free port for this service, such as `%s %s %u`",
+               state->name, service.text, hm_suggest_block_port(HM_SETUP_FILE, to));
 }
 
 /* Returns `text`, in which the path after `prefix` is absolute. `text` may be nullptr. */

@@ -39,6 +39,10 @@ struct hm_block_options {
 /* For the `option` function of `announce`. */
 void hm_block_options_add_hidden(struct hm_block_options *options, const char *text,
                                  struct argp_state *state);
+/* For the same function, if only PORT is missing. With --files or --to, exits with a usage error
+ * that suggests a port. */
+void hm_block_options_suggest_port(const struct hm_invocation *invocation,
+                                   struct argp_state *state);
 /* For its `check` function: sets the definition, and adds the block's tags to `announce`, whose
  * other fields must be set. Exits with a usage error if the options are invalid. */
 void hm_block_options_read(const struct hm_invocation *invocation, struct argp_state *state,

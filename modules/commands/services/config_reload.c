@@ -5,8 +5,8 @@
 #include "core/io/machine/systemd.h"
 #include "core/io/os/text_file.h"
 #include "core/plugin_host/loading/node_paths.h"
-#include "core/service/tags/relay_tag.h"
 #include "core/wire/instance_state_requests.h"
+#include "modules/commands/services/port_suggestion.h"
 #include "modules/lib/client/config_trust.h"
 #include "modules/lib/client/reload_lock.h"
 
@@ -27,7 +27,6 @@ static constexpr uint32_t read_ms_max = 30'000;
 /* Added to a timeout for which the node itself waits. */
 static constexpr uint32_t reply_ms = 2000;
 static constexpr int poll_ms = 5;
-static constexpr uint16_t suggested_port_min = 8081;
 
 const struct hm_block_hooks *hm_find_block_hooks()
 {
@@ -133,43 +132,6 @@ static pid_t node_pid(const struct hm_config_reload *reload)
     return reload->node ? hm_control_listener_pid(&reload->node->control) : 0;
 }
 
-static bool is_port_free(const struct hm_conf_node *entries, uint16_t port)
-{
-    for (const struct hm_conf_node *entry = entries; entry; entry = entry->next) {
-        const char *to = hm_conf_text(entry, "to");
-        struct hm_addr target;
-        if (hm_conf_integer(entry, "port") == port ||
-            (to && hm_relay_target_parse(to, &target) && target.port == port)) {
-            return false;
-        }
-    }
-    struct hm_port_owner owner;
-    return hm_port_owners(port, &owner, 1) == 0;
-}
-
-/* An allocated port would be state outside the files, so the operator chooses the port of a block.
- */
-static void suggest_ports(const struct hm_config_reload *reload)
-{
-    HM_LOCAL(hm_settings, settings);
-    hm_settings_peek(reload->file, &reload->loader, &settings);
-    const struct hm_conf_node *list = hm_conf_child(settings.root, "services");
-    uint16_t port = suggested_port_min;
-    for (const struct hm_conf_node *entry = list ? list->first : nullptr; entry;
-         entry = entry->next) {
-        if (hm_conf_is_set(entry, "port") ||
-            !(hm_conf_is_set(entry, "files") || hm_conf_is_set(entry, "to"))) {
-            continue;
-        }
-        while (port < UINT16_MAX && !is_port_free(list->first, port)) {
-            port++;
-        }
-        (void)fprintf(stderr,
-                      "%s:%u: nginx needs a free port for this service, such as `port: %u`\n",
-                      entry->origin.file, entry->origin.line, port++);
-    }
-}
-
 int hm_config_reload_read(struct hm_config_reload *reload)
 {
     HM_LOCAL(hm_buf, error);
@@ -177,7 +139,7 @@ int hm_config_reload_read(struct hm_config_reload *reload)
     reset_pass(reload);
     if (hm_settings_read(reload->file, &reload->loader, &reload->settings, &error) != HM_OK) {
         (void)fputs(hm_buf_text(&error), stderr);
-        suggest_ports(reload);
+        hm_suggest_missing_ports(reload->file);
         return EXIT_USAGE;
     }
     hm_service_entries_read(reload->settings.root, &reload->entries, &reported);
@@ -356,8 +318,8 @@ int hm_config_reload_signal_node(struct hm_config_reload *reload)
         return EXIT_OK;
     }
     if (reload->sync.endangers_node_reload) {
-        hm_print_error("the node was not reloaded, because a service would publish the previous "
-                       "nginx block of its port");
+        hm_print_error("the node was not reloaded, because a service would stop working, or would "
+                       "publish the previous nginx block of its port");
         return EXIT_FAILED;
     }
     const pid_t pid = node_pid(reload);
@@ -398,6 +360,10 @@ static void describe_waiting(const struct hm_config_reload *reload,
 {
     hm_buf_append_text(out, outcome->entry ? "the port keeps the block of a removed service"
                                            : "nginx keeps the port open");
+    if (reload->sync.endangers_node_reload) {
+        hm_buf_append_text(out, " until the node is reloaded");
+        return;
+    }
     hm_buf_append_text(out, reload->node ? ", because other nginx nodes may still use the port. "
                                            "Run `hivemind status`, then `hivemind reload`"
                                          : " until the node runs and has withdrawn that service");

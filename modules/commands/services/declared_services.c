@@ -440,6 +440,9 @@ int hm_declaration_activate(struct hm_declaration *declaration)
         return EXIT_OK;
     }
     const int code = hm_config_reload_signal_node(reload);
+    if (reload->sync.endangers_node_reload) {
+        (void)hm_config_reload_report(reload, nullptr); /* names the service at fault */
+    }
     if (code == EXIT_OK && !reload->has_applied_services) {
         hm_print_error(
             "the node has not applied the change, because its roles have changed, or "

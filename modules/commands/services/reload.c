@@ -3,6 +3,7 @@
 #include "core/plugin_host/loading/node_paths.h"
 #include "modules/commands/services/commands.h"
 #include "modules/commands/services/config_reload.h"
+#include "modules/commands/services/propagation_output.h"
 #include "modules/lib/client/config_trust.h"
 #include "modules/lib/client/restart_advice.h"
 
@@ -153,6 +154,16 @@ static void print_changes(const struct hm_config_reload *reload)
     }
 }
 
+static void warn_closed_targets(const struct hm_config_reload *reload)
+{
+    HM_EACH(reload->sync.outcomes, reload->sync.outcome_count, outcome) {
+        if (outcome->result == HM_BLOCK_WRITTEN &&
+            !hm_addr_is_none(&outcome->entry->block.target)) {
+            hm_warn_closed_port(&outcome->service, &outcome->entry->block.target);
+        }
+    }
+}
+
 /* ---- the command ---- */
 
 static int apply_files(struct hm_invocation *invocation, struct hm_config_reload *reload)
@@ -184,6 +195,7 @@ static int apply_files(struct hm_invocation *invocation, struct hm_config_reload
     if (hm_config_reload_report(reload, nullptr) != EXIT_OK) {
         code = EXIT_FAILED;
     }
+    warn_closed_targets(reload);
     if (reload->restart_keys.size) {
         hm_print_restart_keys(reload->file, hm_buf_text(&reload->restart_keys));
         code = EXIT_FAILED;
@@ -224,7 +236,8 @@ const struct hm_command hm_command_reload = {
            "the configuration has an error; nothing is changed then. It is 1 if a change requires "
            "a restart of the node, or if a block cannot be written or deleted. That service keeps "
            "its previous block, and all other changes are applied. A missing directory or socket "
-           "causes only a warning, unless it would stop a service that works.",
+           "causes only a warning, unless it would stop a service that works. If a working "
+           "service would move to a port that does not work, the node is not reloaded.",
     .connects_late = true,
     .options = options,
     .run = run_reload,

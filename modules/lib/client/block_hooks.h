@@ -54,7 +54,7 @@ struct hm_block_sync {
     struct hm_block_outcome *outcomes;
     size_t outcome_count;
     bool has_reloaded_nginx;
-    /* An ordinary entry would publish a block that could not be deleted. */
+    /* An ordinary entry would publish a leftover block, or a service would move to a bad block. */
     bool endangers_node_reload;
 };
 

@@ -161,6 +161,38 @@ def test_neither_a_new_port_nor_a_restart_closes_the_service(machine):
     assert events and not is_open(8231) and not [line for line in events if re.search("closed|waiting|unavailable", line)], events
 
 
+def test_a_working_service_does_not_move_to_a_broken_block(machine):
+    site = create_site(machine, "staying")
+    with run_application(8235, "0.0.0.0"):
+        for working, page in (entry("staying", 8235), "application"), (entry("staying", 8236, files=site), "staying"):
+            define(machine, working)
+            reload(machine)
+            await_page(machine, "staying", page)
+            for broken in entry("staying", 50_000, files=site), entry("staying", 8237, files=site / "typo"):
+                define(machine, broken)
+                for command in ["reload"], ["announce", "other", 8238, "--files", site]:
+                    assert f"stays on port {working['port']}" in machine.run(*command, code=1).stderr
+                assert machine.get("staying") == f"200 {page}"
+    machine.create("staying/typo", {"index.html": "arrived"})
+    assert reload(machine) == {"staying": "unchanged"} and not is_open(8236)
+    await_page(machine, "staying", "arrived")
+
+    (site / "typo").rename(site / "gone")  # a service that does not work may move
+    define(machine, entry("staying", 8236, files=site / "later"))
+    assert reload(machine) == {"staying": "written"}
+
+
+def test_a_reload_warns_of_a_closed_target(machine):
+    define(machine, entry("relay", 8239, to="127.0.0.1:300"))
+    assert "until the application listens on 127.0.0.1:300" in machine.run("reload").stderr
+
+
+def test_announce_suggests_a_free_port(machine):
+    with run_application(8081):
+        for options, port in (["--files", "/srv"], 8082), (["--to", "127.0.0.1:8082"], 8083):
+            assert f"such as `hivemind announce app {port}`" in " ".join(machine.run("announce", "app", *options, code=2).stderr.split())
+
+
 def test_a_port_changes_its_service_only_after_all_nginx_nodes_know(machine):
     define(machine, entry("public", 8241, files=create_site(machine, "public")))
     reload(machine)

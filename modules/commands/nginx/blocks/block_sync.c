@@ -269,6 +269,62 @@ static void review_file(struct planner *planner, const struct hm_block_file *fil
     }
 }
 
+/* ---- services that change their port ---- */
+
+static bool has_ready_block(const struct planner *planner, const struct hm_name *service,
+                            uint16_t port)
+{
+    struct hm_block_file file;
+    HM_LOCAL(hm_buf, text);
+    return hm_block_file_read(&planner->nginx.files, port, &file) &&
+           hm_name_equal_nocase(&file.service, service) && hm_text_read(file.path, &text) &&
+           is_previous_block_ready(planner, &file, &text);
+}
+
+/* Returns a working instance of `service` that a reload of the node would withdraw, or nullptr. */
+static const struct hm_host_port *find_predecessor(const struct planner *planner,
+                                                   const struct hm_name *service)
+{
+    const struct hm_block_sync *sync = planner->sync;
+    return HM_FIND(sync->published->items, sync->published->count, instance,
+                   instance->is_configured && hm_name_equal_nocase(&instance->service, service) &&
+                       !hm_service_entries_find(sync->entries, service, instance->port) &&
+                       (!instance->has_block || has_ready_block(planner, service, instance->port)));
+}
+
+/* A block that waits for its port is written only after the reload, so it cannot be tested. */
+static bool may_entry_work(const struct planner *planner, const struct hm_service_entry *entry)
+{
+    const struct hm_block_sync *sync = planner->sync;
+    return entry->block.kind == HM_BLOCK_NONE ||
+           HM_FIND(sync->outcomes, sync->outcome_count, outcome,
+                   outcome->entry == entry && outcome->result == HM_BLOCK_WAITING) ||
+           has_ready_block(planner, &entry->service.name, entry->service.port);
+}
+
+/* The node treats a new port as a removal and an addition, and would apply the removal although the
+ * addition has failed. */
+static void review_move(const struct planner *planner, struct hm_block_outcome *outcome)
+{
+    struct hm_block_sync *sync = planner->sync;
+    const struct hm_name *service = &outcome->service;
+    if (!planner->master || !outcome->entry || hm_name_equal_nocase(service, &sync->withdrawn) ||
+        hm_host_ports_find(sync->published, service, outcome->port)) {
+        return;
+    }
+    const struct hm_host_port *predecessor = find_predecessor(planner, service);
+    if (!predecessor ||
+        HM_FIND(sync->entries->items, sync->entries->count, entry,
+                !entry->is_superseded && hm_name_equal_nocase(&entry->service.name, service) &&
+                    may_entry_work(planner, entry))) {
+        return;
+    }
+    hm_buf_printf(&outcome->message,
+                  "%sThe service stays on port %u until this entry works, or the node restarts",
+                  outcome->message.size ? ". " : "", predecessor->port);
+    sync->endangers_node_reload = true;
+}
+
 /* ---- the hooks ---- */
 
 static void activate_changes(struct planner *planner)
@@ -320,6 +376,9 @@ static void write_blocks(struct hm_block_sync *sync)
     activate_changes(&planner);
     sync->endangers_node_reload = HM_FIND(sync->outcomes, sync->outcome_count, outcome,
                                           !outcome->entry && outcome->result == HM_BLOCK_FAILED);
+    HM_EACH(sync->outcomes, sync->outcome_count, outcome) {
+        review_move(&planner, outcome);
+    }
 }
 
 static void release_blocks(struct hm_block_sync *sync)
