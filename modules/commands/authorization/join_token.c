@@ -264,7 +264,7 @@ static int find_roles(struct hm_invocation *invocation, const char *name,
             hm_token_copy_roles(spec, name, &former);
         }
     }
-    if (code == EXIT_OK && spec->role_count == 0) {
+    if (code == EXIT_OK && spec->role_count == 0 && !spec->nginx) {
         hm_print_error("cannot find the roles of %s among the members and the departed machines. "
                        "Specify them with --roles",
                        name);
@@ -365,7 +365,8 @@ static void print_services(const char *name, const struct hm_id *machine,
         hm_print_error("%s had more services than the cluster has recorded", name);
     }
     if (lines.size) {
-        hm_print_error("when the applications run on the new machine, announce the services of %s:",
+        hm_print_error("when the applications run on the new machine, announce the services of %s, "
+                       "unless `join --restore` brings them back:",
                        name);
         fputs(hm_buf_text(&lines), stderr);
     }

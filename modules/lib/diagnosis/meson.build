@@ -7,4 +7,4 @@ diagnosis_lib = static_library('hm_diagnosis',
   'node_key_check.c',
   'port_conflicts.c',
   c_args: section_args, dependencies: module_headers + [jansson, sodium])
-diagnosis = declare_dependency(link_with: diagnosis_lib, dependencies: [connection_probe, jansson, sodium])
+diagnosis = declare_dependency(link_with: diagnosis_lib, dependencies: [connection_probe, machine_inspection, jansson, sodium])

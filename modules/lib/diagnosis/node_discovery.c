@@ -6,6 +6,7 @@
 #include "core/io/os/text_file.h"
 #include "core/plugin_host/loading/machine_daemons.h"
 #include "core/wire/message.h"
+#include "modules/lib/installed_software/nginx_install.h"
 
 #include <hivemind/json.h>
 
@@ -19,6 +20,7 @@
 #include <unistd.h>
 
 #define CONFIGURATIONS "/etc/hivemind"
+#define DATA_PARENT    "/var/lib/hivemind"
 #define BUSY_TRIES     5
 #define SETTLE_TRIES   12
 #define SETTLE_WAIT_MS 250
@@ -141,6 +143,22 @@ static bool find_only_file(char out[PATH_MAX])
     return only;
 }
 
+/* The package enables the daemon's unit on such a machine, too. */
+static bool has_only_nginx(void)
+{
+    HM_LISTING(nodes, opendir(DATA_PARENT));
+    if (!nodes && errno != ENOENT) {
+        return false;
+    }
+    for (const struct dirent *entry; nodes && (entry = readdir(nodes));) {
+        if (entry->d_name[0] != '.') {
+            return false;
+        }
+    }
+    struct hm_nginx_install nginx;
+    return hm_nginx_find(&nginx) && nginx.is_member;
+}
+
 static bool choose_node(struct hm_doctor *doctor, const char *file)
 {
     const char *socket =
@@ -167,7 +185,8 @@ static bool choose_node(struct hm_doctor *doctor, const char *file)
     } else if (!find_only_file(doctor->file)) {
         struct hm_unit unit; /* if the unit is enabled, its configuration file was lost */
         hm_unit_query("hivemind.service", &unit);
-        snprintf(doctor->file, sizeof doctor->file, "%s", unit.enabled ? HM_DOCTOR_FILE : "");
+        const bool has_lost_file = unit.enabled && !has_only_nginx();
+        snprintf(doctor->file, sizeof doctor->file, "%s", has_lost_file ? HM_DOCTOR_FILE : "");
     }
     return several.size == 0;
 }

@@ -172,8 +172,11 @@ def test_nginx_joins_without_a_daemon():
         got = fetch("web.home.arpa", proxy.address)
         assert got == (200, "served web.home.arpa\n"), got
         assert "nothing to change" in proxy.run(join).stdout
-        proposed = re.search(r"hivemind doctor --socket \S+", proxy.run("systemctl enable hivemind; hivemind doctor", check=False).stdout)[0]
-        assert "no problems found" in proxy.run(proposed).stdout
+        assert "no problems found" in proxy.run("systemctl enable hivemind; hivemind doctor").stdout
+        assert "--like m2 means --roles nginx\n" in first.run("hivemind token create --like m2").stderr
+        # The data of a daemon shows that its configuration was lost.
+        report = proxy.run("mkdir -p /var/lib/hivemind/m2; hivemind doctor; rmdir /var/lib/hivemind/m2").stdout
+        assert "no problems found" in proxy.run(re.search(r"hivemind doctor --socket \S+", report)[0]).stdout
         key = "/var/lib/nginx/hivemind/node/node.key"
         assert "node.key" not in first.run("hivemind doctor", check=False).stdout
         assert f"{key} is missing" in first.run(f"rm {key}; hivemind doctor", check=False).stdout
