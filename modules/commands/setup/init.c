@@ -1,6 +1,7 @@
 /* `hivemind init` and `hivemind restore`: set up this machine as the first node of a new or a
  * restored cluster. */
 #include "core/io/disk/key_file.h"
+#include "core/io/os/directory_listing.h"
 #include "core/state/authorization/authorization.h"
 #include "modules/commands/authorization/join_token.h"
 #include "modules/commands/setup/backup/machine_restore.h"
@@ -62,6 +63,7 @@ struct init {
     struct hm_root_key root_key; /* from the directory of the backup */
     struct hm_machine_restore machine;
     struct hm_name name; /* the storage of setup.name, if the backup determines the name */
+    bool is_node_running;
 };
 
 static void parse_option(struct hm_invocation *invocation, int key, char *text,
@@ -199,9 +201,23 @@ static const struct hm_name *find_only_control(const struct init *init)
     return count == 1 && hm_name_is_label(name) ? name : NULL;
 }
 
+static bool has_own_settings(const struct init *init)
+{
+    return init->setup.roles != 0 || init->setup.zone_count > 0;
+}
+
+/* Under another name, the machine would serve sites without the restrictions in its files. */
+static bool needs_name_option(const struct init *init)
+{
+    const struct hm_machine_restore *machine = &init->machine;
+    return machine->is_open && !init->setup.dry_run && !has_own_settings(init) &&
+           !hm_invocation_option(machine->invocation, HM_OPTION_NO_CONFIG) &&
+           !hm_name_equal_nocase(&init->name, &machine->archive.header.name);
+}
+
 /* A new machine replaces the only control node, whatever its host name. One of several control
- * nodes might only be stopped, so the operator must name that node. */
-static void choose_name(struct init *init, const struct hm_setup_plan *existing)
+ * nodes might only be stopped, so the operator must name that node. Returns the exit code. */
+static int choose_name(struct init *init, const struct hm_setup_plan *existing)
 {
     const struct hm_name *only_control = find_only_control(init);
     init->name = hm_setup_default_name();
@@ -215,7 +231,16 @@ static void choose_name(struct init *init, const struct hm_setup_plan *existing)
                 only_control->text);
         init->name = *only_control;
         init->setup.name = init->name.text;
+    } else if (!is_known_name(init, &init->name) && needs_name_option(init)) {
+        const char *former = init->machine.archive.header.name.text;
+        hm_print_error("cannot choose the node's name: the backup has several control nodes, and "
+                       "no node %s. Nothing was changed. To replace node %s and install its "
+                       "configuration, add --name %s. To set up a new node without that "
+                       "configuration, add --no-config",
+                       init->name.text, former, former);
+        return EXIT_FAILED;
     }
+    return EXIT_OK;
 }
 
 /* Finds the roles that the machine with this name had in the backup. */
@@ -298,17 +323,20 @@ static int read_backup(struct hm_invocation *invocation)
 }
 
 /* Completes the setup's request with what the backup knows about this machine. */
-static void adopt_backup(struct init *init)
+static int adopt_backup(struct init *init)
 {
     HM_LOCAL(hm_setup_plan, existing);
     (void)hm_setup_read_existing_node(&existing); /* the setup reports an invalid file */
-    choose_name(init, &existing);
-    hm_machine_restore_decide(&init->machine, &init->name,
-                              init->setup.roles != 0 || init->setup.zone_count > 0);
+    const int code = choose_name(init, &existing);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    hm_machine_restore_decide(&init->machine, &init->name, has_own_settings(init));
     read_backup_roles(init, &existing);
     if (init->setup.zone_count == 0 && access(HM_SETUP_FILE, F_OK) != 0) {
         read_backup_zones(init);
     }
+    return EXIT_OK;
 }
 
 /* ---- the command ---- */
@@ -392,20 +420,39 @@ static void restore_only_rows(const struct init *init)
 static int restore_machine(struct hm_invocation *invocation)
 {
     struct init *init = invocation->own;
-    bool is_node_running = false;
     int code = read_backup(invocation);
     if (code != EXIT_OK) {
         return code;
     }
     hm_setup_lock();
-    adopt_backup(init);
-    init->setup.is_node_running = &is_node_running;
+    code = adopt_backup(init);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    init->setup.is_node_running = &init->is_node_running;
     code = hm_machine_restore_run(&init->machine);
-    init->setup.is_node_running = NULL;
-    if (code != EXIT_OK && is_node_running) {
+    if (code != EXIT_OK && init->is_node_running) {
         restore_only_rows(init);
     }
     return code;
+}
+
+/* Without systemd, the operator starts the node and repeats the command, which imports the rows. */
+static int postpone_rows(const struct init *init)
+{
+    HM_LOCAL(hm_buf, path);
+    hm_buf_printf(&path, "%s/store", init->setup.backup_directory);
+    HM_LISTING(dumps, opendir(hm_buf_text(&path)));
+    for (const struct dirent *entry; dumps && (entry = readdir(dumps));) {
+        struct stat about;
+        if (fstatat(dirfd(dumps), entry->d_name, &about, 0) == 0 && S_ISREG(about.st_mode)) {
+            fflush(stdout);
+            hm_print_error("the datasets are not restored yet. Start the node, then run:\n  %s",
+                           init->setup.resume_command);
+            return hm_status_exit_code(HM_UNREACHABLE);
+        }
+    }
+    return EXIT_OK;
 }
 
 static int run_init(struct hm_invocation *invocation)
@@ -429,9 +476,12 @@ static int run_init(struct hm_invocation *invocation)
     hm_backup_check_fini(&init->backup);
     hm_key_wipe(&init->key);
     hm_root_key_fini(&init->root_key);
+    if (code != EXIT_OK || init->setup.dry_run) {
+        return code;
+    }
     const char *words[HM_COMMAND_ARGUMENTS_MAX] = {get_backup_path(invocation)};
-    return code == EXIT_OK && !init->setup.dry_run ? hm_become_script("backup", "restore", words)
-                                                   : code;
+    return init->is_node_running ? hm_become_script("backup", "restore", words)
+                                 : postpone_rows(init);
 }
 
 const struct hm_command hm_command_init = {

@@ -114,23 +114,29 @@ void hm_setup_reload_node(const struct hm_setup_plan *plan)
     }
 }
 
-void hm_setup_derive_blocks(const struct hm_setup_plan *plan)
+int hm_setup_derive_blocks(const struct hm_setup_plan *plan)
 {
     const char *const argv[] = {"/proc/self/exe", "reload", "--if-blocks", "-c",
                                 HM_SETUP_FILE,    NULL};
     HM_LOCAL(hm_program_result, result);
     if (!hm_setup_has_daemon(plan)) {
-        return;
+        return EXIT_OK;
     }
     bool has_ended = hm_program_run(argv, RELOAD_MS, &result) == HM_OK;
     for (struct hm_bytes rest = hm_buf_view(&result.output), line; hm_text_line(&rest, &line);) {
         printf("  %.*s\n", HM_TEXT(line));
     }
-    if (!has_ended || result.exit_code != EXIT_OK) {
-        fflush(stdout);
-        hm_print_error("warning: some services of the configuration are not applied. Correct the "
-                       "cause, then run `hivemind reload`");
+    if (has_ended && result.exit_code == EXIT_OK) {
+        return EXIT_OK;
     }
+    fflush(stdout);
+    if (plan->request->backup_directory) {
+        hm_print_error("cannot restore all services of the configuration. Correct the cause above");
+        return EXIT_FAILED;
+    }
+    hm_print_error("warning: some services of the configuration are not applied. Correct the "
+                   "cause, then run `hivemind reload`");
+    return EXIT_OK;
 }
 
 /* True if the node was started before its configuration or key was changed. */

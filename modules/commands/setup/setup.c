@@ -250,7 +250,9 @@ static int run_steps(struct hm_setup_plan *plan)
         code = hm_setup_step_modules(&steps);
     }
     if (code == EXIT_OK) {
-        hm_setup_derive_blocks(plan);
+        code = hm_setup_derive_blocks(plan);
+    }
+    if (code == EXIT_OK) {
         hm_setup_print_result(&steps);
     } else {
         hm_print_error("setup did not finish. To resume it, run:\n"

@@ -51,8 +51,8 @@ void hm_setup_stop_backups(void);
 void hm_setup_reload_node(const struct hm_setup_plan *plan);
 
 /* Writes the nginx blocks of the services in the configuration, with `hivemind reload`. A service
- * that fails is printed, and does not affect the setup. */
-void hm_setup_derive_blocks(const struct hm_setup_plan *plan);
+ * that fails is printed, and makes only a restore fail. Returns the exit code. */
+int hm_setup_derive_blocks(const struct hm_setup_plan *plan);
 
 /* Returns true if this program is installed under a prefix other than /usr and /usr/local, and
  * appends the prefix to `out`, quoted for the shell. */

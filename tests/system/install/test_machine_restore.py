@@ -142,9 +142,9 @@ def test_the_cluster_key_alone_restores_a_machine_with_another_host_name(saved):
     assert RESTORED.stat().st_mode & 0o777 == 0o700 and (RESTORED / "etc/nginx/conf.d/limits.conf").exists()
     for line in ("takes the name srv-1", "conf.d/web.yaml -> /srv/git/web.yaml", f"command: test -e /run/{ADDRESS}\n",
                  "admin.conf:1: root /srv/admin\n", "/etc/nginx/conf.d/limits.conf (missing)", "can hold restrictions", "COPY_TO=\n",
-                 "hivemind announce web 8081", "root /srv/web;"):
+                 "hivemind announce web 8081 --files /srv/web\n"):
         assert line in output, output
-    assert "/srv/old" not in output and "add_header" not in output
+    assert "/srv/old" not in output and "add_header" not in output and "no node is running" not in output, output
     with running_node():
         until("the announced instance of the declared service is back", lambda: list_ports("web") == ["8080", "8081"])
 
@@ -233,6 +233,54 @@ def test_a_file_that_nginx_rejects_is_kept_and_does_not_block_the_datasets(saved
         shutil.copy(RESTORED / "etc/nginx/conf.d/limits.conf", NGINX / "conf.d")
         run_ok(*restore)
     assert (NGINX / "hivemind.d/limit.conf").exists() and NGINX_SITES.exists()
+    result = run(*restore)
+    assert result.returncode != 0 and "the datasets are not restored yet. Start the node" in result.stderr, result
+
+
+def test_a_service_without_its_block_fails_the_restore(saved, tmp_path):
+    run_ok(*saved.restore)
+    write(CONFIGURATION / "conf.d/blocks.yaml", """services:
+      - {name: pages, port: 8090, files: /srv/missing}
+      - {name: tool, port: 8091, tags: [hivemind.to=127.0.0.1:3000], check: {command: exit 0}}\n""")
+    with running_node():
+        run_ok("reload")
+        write(NGINX / "conf.d/hivemind-files-8091.conf", "server { location / { proxy_pass http://127.0.0.1:3000; } }\n")
+        save_backup(tmp_path)
+    erase_node()
+    restore = "restore", tmp_path / "backup", "--key", saved.key, "--no-resolver"
+    block = NGINX / "conf.d/hivemind-files-8090.conf"
+    write(block, "# The file of another program.\n")
+    result = run(*restore)
+    assert result.returncode == 1 and "service pages on port 8090" in result.stdout and "setup did not finish" in result.stderr, result
+    block.unlink()
+    output = run_ok(*restore)
+    assert block.exists() and "hivemind announce tool 8091 --to 127.0.0.1:3000 --check 'exit 0'\n" in output, output
+
+    # The block of a withdrawn service follows from its definition, so only the definition is worth copying.
+    (CONFIGURATION / "conf.d/blocks.yaml").unlink()
+    block.unlink()
+    output = run_ok(*restore)
+    assert "blocks.yaml (missing)" in output and block.name not in output, output
+
+
+def test_one_of_several_control_nodes_must_be_named(tmp_path):
+    with Cluster() as cluster:
+        control = cluster.add("c1", free_ports(1)[0], "control", "control: {bootstrap: true}\n").start()
+        until("the cluster has begun", control.is_healthy)
+        run_ok("join", control.cli("token create", "--roles", "control,host").stdout.strip(), "--name", "srv-2", "--no-resolver")
+        write(CONFIGURATION / "tokens", TOKEN)
+        with running_node():
+            until("the node has the state", lambda: run("control", "backup", tmp_path / "state").returncode == 0)
+            save_backup(tmp_path)
+    erase_node()
+    restore = "restore", tmp_path / "backup", "--key", tmp_path / "cluster.key", "--no-resolver", "--address", ADDRESS
+    result = run(*restore)
+    assert result.returncode == 1 and "add --name srv-2" in result.stderr and not CONFIGURATION.exists(), result
+    run_ok(*restore, "--dry-run")
+    run_ok(*restore, "--name", "srv-2")
+    assert (CONFIGURATION / "tokens").exists()
+    erase_node()
+    run_ok(*restore, "--no-config")
 
 
 def test_an_autoscaler_needs_confirmation_and_a_nameless_node_keeps_its_name(saved, tmp_path):

@@ -1,15 +1,11 @@
 /* Checks that the guarded blocks of this machine match their definitions and its instances. */
-#include "core/base/words.h"
 #include "core/io/os/text_file.h"
-#include "core/service/tags/files_tag.h"
-#include "core/service/tags/lost_check.h"
-#include "core/service/tags/relay_tag.h"
 #include "core/wire/setting_review.h"
 #include "modules/commands/nginx/admin.h"
 #include "modules/commands/nginx/blocks/application_check.h"
 #include "modules/commands/nginx/blocks/block_file.h"
 #include "modules/commands/nginx/blocks/directory_overlaps.h"
-#include "ngx_hivemind/config_reader/config_tree.h"
+#include "modules/lib/installer/block_conversion.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -122,73 +118,18 @@ static void add_fix(struct hm_doctor *doctor, const struct hm_name *service, uin
                   service->text, port, template->option, template->value);
 }
 
-static const char *find_argument(const struct hm_nginx_directive *first, const char *name)
-{
-    const struct hm_nginx_directive *directive = hm_nginx_find_directive(first, name);
-    return directive && directive->word_count == 2 ? directive->words[1] : "";
-}
-
-/* Root runs the command, so the directory and the target come from root's file, not from the node.
- */
-static void append_block_options(const struct hm_block_file *file, struct hm_buf *out)
-{
-    HM_LOCAL(hm_nginx_config, config);
-    hm_nginx_config_read(file->path, &config);
-    const struct hm_nginx_directive *server = hm_nginx_find_block(&config, "server");
-    if (file->kind == HM_BLOCK_FILES) {
-        hm_buf_append_text(out, " --files ");
-        HM_LOCAL(hm_buf, directory);
-        for (const char *at = find_argument(server, "root"); *at; at++) {
-            if (*at == '\\' && at[1]) { /* the reader keeps the escapes of quotes and backslashes */
-                at++;
-            }
-            hm_put_u8(&directory, (uint8_t)*at);
-        }
-        hm_text_put_word(out, hm_buf_text(&directory));
-    }
-    EACH_DIRECTIVE(server, location) {
-        const char *target = strstr(find_argument(location->children, "proxy_pass"), "://");
-        if (target) {
-            hm_buf_append_text(out, " --to ");
-            hm_text_put_word(out, target + strlen("://"));
-        } else if (location->word_count == 2 && strcmp(location->words[1], "@application") == 0) {
-            hm_buf_append_text(out, " --spa");
-        }
-    }
-}
-
-static bool is_set_by_block(const struct hm_label *tag)
-{
-    return hm_block_kind_of_tags(tag, 1) != HM_BLOCK_NONE ||
-           hm_name_is(&tag->name, HM_CHECK_TAG HM_BLOCK_READY_PATH) ||
-           hm_name_is(&tag->name, HM_CONFIGURED_CHECK_TAG);
-}
-
 static void note_conversion(const struct survey *survey, const struct hm_block_file *file,
                             const struct hm_instance_view *instance)
 {
-    struct hm_label tags[HM_TAGS_MAX];
-    struct hm_service service = {.name = instance->service,
-                                 .port = file->port,
-                                 .weight = instance->weight,
-                                 .tags = tags,
-                                 .vhosts = instance->vhosts,
-                                 .vhosts_count = instance->vhosts_count};
-    HM_EACH(instance->tags, instance->tags_count, tag) {
-        if (!is_set_by_block(tag)) {
-            tags[service.tags_count++] = *tag;
-        }
-    }
+    const struct hm_service service = {.name = instance->service,
+                                       .port = file->port,
+                                       .weight = instance->weight,
+                                       .tags = instance->tags,
+                                       .tags_count = instance->tags_count,
+                                       .vhosts = instance->vhosts,
+                                       .vhosts_count = instance->vhosts_count};
     HM_LOCAL(hm_buf, command);
-    hm_service_write_announce_command(&service, &command);
-    append_block_options(file, &command);
-    const struct hm_service_entry *entry =
-        hm_service_entries_find(&survey->entries, &file->service, file->port);
-    const struct hm_conf_node *check = entry ? hm_conf_first(entry->node, "check") : nullptr;
-    if (check && hm_conf_text(check, "command")) {
-        hm_buf_append_text(&command, " --check ");
-        hm_text_put_word(&command, hm_conf_text(check, "command"));
-    }
+    hm_block_write_conversion(&service, file->path, &survey->entries, &command);
     hm_doctor_note(survey->doctor,
                    "service %s on port %u has an nginx block of release 3.0, which no backup "
                    "contains and no upgrade corrects. Once you no longer need a rollback, run as "

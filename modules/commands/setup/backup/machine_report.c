@@ -2,7 +2,7 @@
 
 #include "core/io/machine/generated_file.h"
 #include "core/io/os/text_file.h"
-#include "core/service/tags/lost_check.h"
+#include "modules/lib/installer/block_conversion.h"
 #include "modules/lib/installer/plan.h"
 
 #include <ctype.h>
@@ -269,51 +269,51 @@ void hm_machine_report_address(const struct hm_machine_archive *archive,
 
 /* ---- files that were not installed ---- */
 
-/* Returns the rest of the first line that begins with the word, or an empty view. */
-static struct hm_bytes find_line(struct hm_bytes text, const char *word)
-{
-    struct hm_bytes line;
-    while (hm_text_line(&text, &line)) {
-        if (hm_text_is(hm_text_word(&line), word)) {
-            return line;
-        }
-    }
-    return (struct hm_bytes){};
-}
-
 static bool is_block(const struct hm_machine_member *member)
 {
     return fnmatch("*" HM_NGINX_BLOCK_PREFIX "*.conf", member->path, 0) == 0;
 }
 
-/* A block of release 3.0 has no definition in a file, and its instance is an announcement. Returns
- * false if the member is not the block of an announcement. */
-static bool describe_block(const struct hm_machine_archive *archive,
-                           const struct hm_machine_member *member, struct hm_buf *out)
+/* Returns true for an unedited block that `hivemind reload` derives from a service's definition.
+ * The blocks of release 3.0 lack the line that names the configuration. */
+static bool is_derived_block(const struct hm_machine_member *member)
 {
-    HM_LOCAL(hm_arena, arena);
-    struct hm_message saved;
-    if (!is_block(member) ||
-        hm_message_decode_only(archive->payload.announcements, HM_MSG_node_announcements, &arena,
-                               &saved) != HM_OK) {
+    static const char mark[] = "\n#config ";
+    return is_block(member) && is_generated(member) &&
+           memmem(member->content.data, member->content.size, mark, strlen(mark));
+}
+
+/* The instance of a block of release 3.0 is an announcement or, with a check command, an entry.
+ * Returns false if the member is not the block of such an instance. */
+static bool describe_block(const struct hm_machine_archive *archive,
+                           const struct hm_machine_member *member,
+                           const struct hm_service_entries *entries, struct hm_buf *out)
+{
+    if (!is_block(member)) {
         return false;
     }
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message saved;
     const unsigned long port = strtoul(strrchr(member->relative, '-') + 1, nullptr, 10);
-    const struct hm_service *service =
-        HM_FIND(saved.node_announcements.services, saved.node_announcements.services_count, one,
-                one->port == port);
+    const struct hm_service_entry *entry = HM_FIND(
+        entries->items, entries->count, one,
+        one->service.port == port && one->block.kind == HM_BLOCK_NONE &&
+            hm_block_kind_of_tags(one->service.tags, one->service.tags_count) != HM_BLOCK_NONE);
+    const struct hm_service *service = entry ? &entry->service : nullptr;
+    if (!service && hm_message_decode_only(archive->payload.announcements,
+                                           HM_MSG_node_announcements, &arena, &saved) == HM_OK) {
+        service = HM_FIND(saved.node_announcements.services,
+                          saved.node_announcements.services_count, one, one->port == port);
+    }
     if (!service) {
         return false;
     }
+    HM_LOCAL(hm_buf, path);
     HM_LOCAL(hm_buf, command);
-    const struct hm_bytes root = find_line(member->content, "root");
-    hm_service_write_announce_command(service, &command);
+    hm_buf_printf(&path, HM_MACHINE_RESTORED "%s", member->path);
+    hm_block_write_conversion(service, hm_buf_text(&path), entries, &command);
     hm_buf_append_text(out, "    ");
     put_text(out, hm_buf_view(&command));
-    if (root.size) {
-        hm_buf_append_text(out, "\n      The block had: root");
-        put_text(out, root);
-    }
     hm_put_u8(out, '\n');
     return true;
 }
@@ -344,17 +344,24 @@ void hm_machine_report_differences(const struct hm_machine_archive *archive)
 {
     HM_LOCAL(hm_buf, files);
     HM_LOCAL(hm_buf, commands);
+    HM_LOCAL(hm_setup_plan, node);
+    HM_LOCAL(hm_service_entries, entries);
+    HM_LOCAL(hm_conf_errors, ignored); /* the setup has reported them */
     bool concerns_access = false;
+    if (hm_setup_read_existing_node(&node) && node.settings.root) {
+        hm_service_entries_read(node.settings.root, &entries, &ignored);
+    }
     HM_EACH(archive->members, archive->member_count, member) {
         HM_LOCAL(hm_buf, path);
         HM_LOCAL(hm_buf, content);
         const bool is_installable = hm_machine_member_is_installable(member);
-        if (member->is_directory || (member->area == HM_MACHINE_CONFIGURATION && !is_installable)) {
+        if (member->is_directory || is_derived_block(member) ||
+            (member->area == HM_MACHINE_CONFIGURATION && !is_installable)) {
             continue;
         }
         const bool exists = read_local_file(member, &path, &content);
         if ((exists && hm_bytes_equal(hm_buf_view(&content), member->content)) ||
-            (!exists && describe_block(archive, member, &commands))) {
+            (!exists && describe_block(archive, member, &entries, &commands))) {
             continue;
         }
         /* The setup generates its own version of an unedited file. */
