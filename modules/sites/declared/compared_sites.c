@@ -289,7 +289,7 @@ struct grouping {
     struct hm_split split;
 };
 
-static struct hm_instance_group *find_group(struct grouping *grouping,
+static struct hm_compared_group *find_group(struct grouping *grouping,
                                             const struct hm_service *instance)
 {
     struct hm_compared_service *service = grouping->service;
@@ -301,7 +301,7 @@ static struct hm_instance_group *find_group(struct grouping *grouping,
     }
     struct hm_text_entry *entry =
         hm_text_map_insert(&service->groups, hm_buf_view(&grouping->key), grouping->arena);
-    struct hm_instance_group *group = entry->value;
+    struct hm_compared_group *group = entry->value;
     if (!group) {
         group = entry->value = hm_arena_alloc(grouping->arena, 1, sizeof *group);
         group->scopes[HM_BEFORE] = hm_service_scope(instance, service->is_declared[HM_BEFORE]);
@@ -334,7 +334,7 @@ static void add_instance(void *context, const struct hm_service *instance)
     add_tally(&find_group(grouping, instance)->tally, (struct hm_instance_tally){1, readiness});
 }
 
-bool hm_instance_group_serves(const struct hm_instance_group *group,
+bool hm_compared_group_serves(const struct hm_compared_group *group,
                               const struct hm_compared_service *service,
                               const struct hm_compared_name *name, enum hm_compared_side side)
 {
@@ -348,7 +348,7 @@ bool hm_instance_group_serves(const struct hm_instance_group *group,
 
 struct hm_compared_name **hm_compared_sites_list_subjects(const struct hm_compared_sites *sites,
                                                           const struct hm_compared_service *service,
-                                                          const struct hm_instance_group *group,
+                                                          const struct hm_compared_group *group,
                                                           size_t *count)
 {
     const struct hm_instance_scope *scope = &group->scopes[HM_AFTER];
@@ -365,11 +365,11 @@ struct hm_compared_name **hm_compared_sites_list_subjects(const struct hm_compar
     return subjects;
 }
 
-static void count_group(const struct hm_instance_group *group,
+static void count_group(const struct hm_compared_group *group,
                         const struct hm_compared_service *service, struct hm_compared_name *subject,
                         enum hm_compared_side side)
 {
-    if (!hm_instance_group_serves(group, service, subject, side)) {
+    if (!hm_compared_group_serves(group, service, subject, side)) {
         return;
     }
     const struct hm_site_declaration *site = &subject->rules[side]->site;
@@ -448,7 +448,7 @@ enum hm_readiness hm_compared_sites_rate_login(struct hm_compared_sites *sites,
     const struct hm_destination destination = hm_destination_of_route(location->rules->traits);
     struct hm_instance_tally sum = {0};
     for (size_t i = 0; service && i < service->groups.count; i++) {
-        const struct hm_instance_group *group = service->groups.entries[i].value;
+        const struct hm_compared_group *group = service->groups.entries[i].value;
         sites->work++;
         if (hm_instance_serves(&group->scopes[side], &destination)) {
             add_tally(&sum, group->tally);

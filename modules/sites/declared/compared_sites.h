@@ -48,7 +48,7 @@ bool hm_compared_names_are_new_and_alike(const struct hm_compared_name *a,
 
 /* Instances of one service that serve the same names. A service without instances has one empty
  * group for its future instances, so that the order of a deployment does not hide an open page. */
-struct hm_instance_group {
+struct hm_compared_group {
     struct hm_instance_scope scopes[HM_SIDES];
     struct hm_instance_tally tally;
 };
@@ -64,7 +64,7 @@ struct hm_compared_service {
     struct hm_bytes *names;
     size_t name_count;
     struct hm_bytes last_rules; /* encoded; those of the last name that is no subject */
-    struct hm_text_map groups;  /* of struct hm_instance_group */
+    struct hm_text_map groups;  /* of struct hm_compared_group */
 };
 
 struct hm_compared_sites {
@@ -103,10 +103,10 @@ struct hm_compared_name *hm_compared_sites_name(struct hm_compared_sites *sites,
 /* Returns a new array of the subjects that the instances of `group` can serve. */
 struct hm_compared_name **hm_compared_sites_list_subjects(const struct hm_compared_sites *sites,
                                                           const struct hm_compared_service *service,
-                                                          const struct hm_instance_group *group,
+                                                          const struct hm_compared_group *group,
                                                           size_t *count);
 /* Returns true if the group receives the requests that the name has for the service. */
-bool hm_instance_group_serves(const struct hm_instance_group *group,
+bool hm_compared_group_serves(const struct hm_compared_group *group,
                               const struct hm_compared_service *service,
                               const struct hm_compared_name *name, enum hm_compared_side side);
 

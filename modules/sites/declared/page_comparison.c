@@ -18,7 +18,7 @@ struct largest_subject {
 struct pages {
     struct hm_compared_sites *sites;
     const struct hm_compared_service *service;
-    const struct hm_instance_group *group;
+    const struct hm_compared_group *group;
     struct hm_text_map *opened;
     struct hm_text_map *bypassed;
     struct largest_subject *largest;
@@ -62,7 +62,7 @@ static const struct hm_compared_name *next_name(const struct pages *pages,
         struct hm_bytes text =
             scope->vhost_count ? scope->vhosts[at].name : pages->service->names[at];
         const struct hm_compared_name *name = hm_compared_sites_name(pages->sites, text);
-        if (hm_instance_group_serves(pages->group, pages->service, name, side)) {
+        if (hm_compared_group_serves(pages->group, pages->service, name, side)) {
             return name;
         }
     }
@@ -266,7 +266,7 @@ static struct path_change compare_path(const struct pages *pages,
                                  hm_compared_sites_locate(pages->sites, name, HM_AFTER, path)};
     bool ends_redirect = change.before.path.is_redirected && !change.after.path.is_redirected;
     change.keeps_page = !ends_redirect &&
-                        hm_instance_group_serves(pages->group, pages->service, name, HM_BEFORE) &&
+                        hm_compared_group_serves(pages->group, pages->service, name, HM_BEFORE) &&
                         hm_site_paths_share_page(&change.before.path, &change.after.path);
     return change;
 }
@@ -507,7 +507,7 @@ static const struct hm_text_map *find_own_boundaries(const struct pages *pages,
                                                      struct hm_text_map *scratch)
 {
     const bool has_served =
-        hm_instance_group_serves(pages->group, pages->service, subject, HM_BEFORE);
+        hm_compared_group_serves(pages->group, pages->service, subject, HM_BEFORE);
     struct hm_text_map *boundaries = scratch;
     if (subject == pages->sites->largest[HM_AFTER]) {
         boundaries = &pages->largest->boundaries[has_served];
@@ -528,7 +528,7 @@ static void check_subject(struct pages *pages, const struct hm_compared_name *su
 {
     HM_LOCAL(hm_text_map, scratch);
     HM_LOCAL(hm_text_map, moved);
-    if (!hm_instance_group_serves(pages->group, pages->service, subject, HM_AFTER)) {
+    if (!hm_compared_group_serves(pages->group, pages->service, subject, HM_AFTER)) {
         return;
     }
     const bool is_exempt = subject == pages->sites->largest[HM_AFTER] &&

@@ -28,7 +28,7 @@ static void explain_absence(const struct hm_compared_sites *sites, struct hm_sit
     const struct hm_destination destination =
         is_login ? hm_destination_of_route(rules->traits) : hm_name_rules_destination(rules, name);
     for (size_t i = 0; service && i < service->groups.count; i++) {
-        const struct hm_instance_group *group = service->groups.entries[i].value;
+        const struct hm_compared_group *group = service->groups.entries[i].value;
         struct hm_instance_scope scope = group->scopes[HM_AFTER];
         unsigned missing = scope.required & ~destination.traits;
         if (group->tally.count == 0) {
