@@ -98,6 +98,7 @@ LAYERS: dict[str, list[str]] = {
     "dns_processor": DNS_BELOW,
     "ngx_hivemind/protocol": FOUNDATION + [ABI],
     "ngx_hivemind/config_reader": NODE_IO + [ABI, "core/base"],
+    "ngx_hivemind/routing/headers": NGINX_BELOW,
     "ngx_hivemind/routing/table": NGINX_BELOW,
     **{layer: NGINX_BELOW + NGINX[:i] for i, layer in enumerate(NGINX)},
     **{layer: NGINX_BELOW + NGINX + NGINX_API[:min(i, 2)] for i, layer in enumerate(NGINX_API)},  # stream/ does not use http/

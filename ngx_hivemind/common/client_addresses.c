@@ -2,7 +2,7 @@
 
 #include "core/base/socket_address.h"
 #include "core/io/os/default_gateways.h"
-#include "ngx_hivemind/routing/forwarded_headers.h"
+#include "ngx_hivemind/routing/headers/forwarded_headers.h"
 
 /* Returns true for a gateway address. Behind NAT or Docker's proxy, all clients appear to come
  * from that address. */

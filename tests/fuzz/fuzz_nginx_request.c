@@ -2,8 +2,8 @@
  * cookies. These parsers must not retain memory. The first line of the input is a route's prefix or
  * a cookie's name, and the remainder is the client's text. */
 #include "core/sites/request_path.h"
-#include "ngx_hivemind/routing/cookie_header.h"
-#include "ngx_hivemind/routing/forwarded_headers.h"
+#include "ngx_hivemind/routing/headers/cookie_header.h"
+#include "ngx_hivemind/routing/headers/forwarded_headers.h"
 #include "ngx_hivemind/routing/prefix_removal.h"
 #include "tests/fuzz/memory_bound.h"
 

@@ -4,7 +4,7 @@
 #include "ngx_hivemind/http/request/trusted_peer.h"
 #include "ngx_hivemind/http/upstream/request_rebuild.h"
 #include "ngx_hivemind/process/shared_memory.h"
-#include "ngx_hivemind/routing/forwarded_headers.h"
+#include "ngx_hivemind/routing/headers/forwarded_headers.h"
 
 /* An unlisted CDN sends the headers with every request, whereas a scanner's requests alternate with
  * those of ordinary public clients. A trusted peer, such as a local monitor, bypasses the CDN, so

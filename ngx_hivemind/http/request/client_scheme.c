@@ -1,7 +1,7 @@
 #include "ngx_hivemind/http/request/client_scheme.h"
 
 #include "ngx_hivemind/http/request/identity_headers.h"
-#include "ngx_hivemind/routing/forwarded_headers.h"
+#include "ngx_hivemind/routing/headers/forwarded_headers.h"
 
 /* Like hm_text_is, but inline, because the generated server runs it twice for every header. */
 static inline bool is_key(struct hm_bytes key, const char *name)

@@ -1,7 +1,7 @@
 #include "ngx_hivemind/http/request/identity_headers.h"
 
 #include "ngx_hivemind/http/request/headers.h"
-#include "ngx_hivemind/routing/forwarded_headers.h"
+#include "ngx_hivemind/routing/headers/forwarded_headers.h"
 
 struct saved_headers {
     ngx_list_part_t client;

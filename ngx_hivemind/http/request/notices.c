@@ -1,7 +1,7 @@
 #include "ngx_hivemind/http/request/notices.h"
 
 #include "ngx_hivemind/process/shared_memory.h"
-#include "ngx_hivemind/routing/forwarded_headers.h"
+#include "ngx_hivemind/routing/headers/forwarded_headers.h"
 
 /* A notice has the path that its remedy needs. */
 static struct hm_notice make_notice(const ngx_http_request_t *r, enum hm_notice_rule rule,

@@ -1,7 +1,7 @@
 #include "ngx_hivemind/http/request/request_clients.h"
 
 #include "ngx_hivemind/http/request/identity_headers.h"
-#include "ngx_hivemind/routing/forwarded_headers.h"
+#include "ngx_hivemind/routing/headers/forwarded_headers.h"
 
 static bool test_header(const ngx_connection_t *c, const ngx_table_elt_t *header,
                         ngx_hivemind_client_test *test, const void *context)

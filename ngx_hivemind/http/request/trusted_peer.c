@@ -4,7 +4,7 @@
 #include "core/conf/networks.h"
 #include "ngx_hivemind/process/shared_memory.h"
 #include "ngx_hivemind/routing/admitted_peers.h"
-#include "ngx_hivemind/routing/forwarded_headers.h"
+#include "ngx_hivemind/routing/headers/forwarded_headers.h"
 
 /* Returns nullptr if nginx was built without the realip module. */
 static const ngx_module_t *find_realip_module(void)

@@ -4,7 +4,7 @@
 #include "ngx_hivemind/http/request/identity_headers.h"
 #include "ngx_hivemind/http/request/outcome.h"
 #include "ngx_hivemind/http/request/reasons.h"
-#include "ngx_hivemind/routing/forwarded_headers.h"
+#include "ngx_hivemind/routing/headers/forwarded_headers.h"
 
 /* Limits the work for the host names in the headers of one request. */
 #define HEADER_HOSTS_MAX 16u

@@ -6,7 +6,7 @@
 #include "ngx_hivemind/http/request/site_request.h"
 #include "ngx_hivemind/http/site_steps/login_check.h"
 #include "ngx_hivemind/http/site_steps/name.h"
-#include "ngx_hivemind/routing/cache_control.h"
+#include "ngx_hivemind/routing/headers/cache_control.h"
 
 /* Marks the cleanup entry of a restricted request. Unlike the context of a module, such an entry
  * survives internal redirects. */

@@ -2,7 +2,7 @@
 
 #include "ngx_hivemind/http/request/client_scheme.h"
 #include "ngx_hivemind/http/request/headers.h"
-#include "ngx_hivemind/routing/cookie_header.h"
+#include "ngx_hivemind/routing/headers/cookie_header.h"
 
 #define DEFAULT_NAME "hivemind"
 

@@ -1,5 +1,5 @@
 /* Tests which request headers a login removes. */
-#include "ngx_hivemind/routing/forwarded_headers.h"
+#include "ngx_hivemind/routing/headers/forwarded_headers.h"
 #include "tests/unit/test.h"
 
 #include <ctype.h>

@@ -1,4 +1,4 @@
-#include "ngx_hivemind/routing/cache_control.h"
+#include "ngx_hivemind/routing/headers/cache_control.h"
 
 #include <string.h>
 #include <strings.h>

@@ -1,4 +1,4 @@
-#include "ngx_hivemind/routing/cookie_header.h"
+#include "ngx_hivemind/routing/headers/cookie_header.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "ngx_hivemind/routing/forwarded_headers.h"
+#include "ngx_hivemind/routing/headers/forwarded_headers.h"
 
 #include <string.h>
 #include <strings.h>
