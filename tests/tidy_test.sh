@@ -199,7 +199,7 @@ planted layers modules/dns/low/up.c '#include "modules/dns/high/high.h"\n'
 planted 'layers adapters' dns_processor/server/up.c '#include "modules/dns/low/low.h"\n'
 planted dns-layout modules/dns/unlisted/filter.c 'int x;\n'
 planted dns-layout dns_processor/adapter/undescribed.c 'int x;\n'
-planted dns-layout dns_processor/large.txt "$(printf 'x\\n%.0s' {1..30000})"
+planted dns-layout dns_processor/large.txt "$(printf 'x\\n%.0s' {1..45000})"
 planted phrases core/wire/reader.c 'char *x = strstr(f(why, ")"), "healthy, but");\n'
 planted phrases core/wire/reader.c '#define ADVICE "upgrade it"\nbool x = has_prefix(why, ADVICE);\n'
 planted phrases core/wire/reader.c 'const char end[] = "is full";\nint x = memcmp(why, end, 7);\n'
