@@ -50,9 +50,10 @@ grep -q 'node.yaml:3:1: role webhook requires the key command' "$place/said"
 if command -v systemd-analyze >/dev/null; then
     for name in hivemind hivemind@; do
         unit=$place/${name/@/@test}.service
-        sed "s|^\(Exec[A-Za-z]*\)=[^ ]*/hivemind |\1=$root/bin/hivemind |" \
+        sed "s|^\(Exec[A-Za-z]*=[+-]*\)/[^ ]*/hivemind |\1$root/bin/hivemind |" \
             "$root/lib/systemd/system/$name.service" >"$unit"
-        [ "$(grep -c "^Exec.*=$root/bin/hivemind " "$unit")" = 2 ] # to start; to check before a reload
+        # The start, the check before a reload, the reload, and the blocks after a start.
+        [ "$(grep -c "^Exec.*=[+-]*$root/bin/hivemind " "$unit")" = 4 ]
         systemd-analyze verify "$unit"
     done
     for unit in hivemind-checks{,@test}; do
