@@ -10,7 +10,7 @@ from cluster import BUILD, until
 from site_cluster import CONFIG, GeneratedProxy
 from upgrade_cluster import UpgradeCluster
 
-pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
+pytestmark = [pytest.mark.plain, pytest.mark.full, pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
 
 
 def read_conversions(machine):
