@@ -65,7 +65,7 @@ def add_block_rows(figures: Figures, rounds: int, caddy: str, certificate: pathl
     with contextlib.ExitStack() as stack:
         current = start_logging_machine(stack)
         root = current.create("files", {"app.bin": random.Random(1).randbytes(4096)})
-        machines = current, start_logging_machine(stack, previous_release.build())
+        machines = current, start_logging_machine(stack, previous_release.build(is_optimized=True))
         for machine, port in zip(machines, FILES_PORTS):
             machine.publish("files", port, root)
         value, previous_value = measure_together(rounds, *((as_candidate(one.proxy), send_requests, [FILES], "/app.bin") for one in machines))

@@ -42,24 +42,26 @@ def run_build_command(tree, *command, **variables):
 
 
 @contextlib.contextmanager
-def lock_tree():
-    with (BUILD / f"release-{VERSION}.lock").open("w") as lock:
+def lock_tree(is_optimized=False):
+    name = f"release-{VERSION}-optimized" if is_optimized else f"release-{VERSION}"
+    with (BUILD / f"{name}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        yield (BUILD / f"release-{VERSION}").resolve()
+        yield (BUILD / name).resolve()
 
 
-def build():
-    """Returns the build directory of the previous release. Skips the calling test if the git history lacks the release."""
+def build(is_optimized=False):
+    """Returns the build directory of the previous release. Skips the calling test if the git history lacks the release.
+    A benchmark needs `is_optimized`."""
     existing = os.environ.get("HIVEMIND_PREVIOUS_BUILD")
-    return pathlib.Path(existing).resolve() if existing else build_from_history()
+    return pathlib.Path(existing).resolve() if existing else build_from_history(is_optimized)
 
 
-def build_from_history():
-    with lock_tree() as tree:
+def build_from_history(is_optimized=False):
+    with lock_tree(is_optimized) as tree:
         if not (tree / "complete").exists():
             unpack_sources(tree)
             # Optimization would double the compile time, and changes no format or protocol.
-            run_build_command(tree, "meson", "setup", "build", "-Dtests=false", "-Dbuildtype=plain",
+            run_build_command(tree, "meson", "setup", "build", "-Dtests=false", f"-Dbuildtype={'debugoptimized' if is_optimized else 'plain'}",
                               f"-Dnginx_src={read_build_option('nginx_src')}")
             run_build_command(tree, "ninja", "-C", "build", "product")
             (tree / "complete").touch()
