@@ -44,7 +44,8 @@ def test_stored_data_gives_the_recorded_answers(release, scenario):
     with FixtureCluster(HIVEMIND, NGINX_MODULE) as cluster:
         first_level = open_scenario(cluster, FOLDER / release / ARCHIVE, SCENARIOS[scenario])
         if SCENARIOS[scenario].start != "offline":
-            assert first_level == (HELD_LEVEL if scenario == "held_backup" else LEVELS[release])
+            # The restored leader raises a held level to the level of the backup's members, possibly before the first query.
+            assert first_level == LEVELS[release] or (scenario, first_level) == ("held_backup", HELD_LEVEL)
             # A restore holds the level of the previous release.
             level = max(first_level, CURRENT_LEVEL - 1) if SCENARIOS[scenario].start == "restore" else CURRENT_LEVEL
             until(f"the cluster has level {level}", lambda: cluster.read_feature_level() == level, SETTLE_S)
