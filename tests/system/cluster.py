@@ -216,6 +216,10 @@ class Node:
     def logged(self, text):
         return self.log.exists() and text in self.log.read_text()
 
+    def wait_for_log(self, text):
+        """Clients can see a change before the node logs the change."""
+        until(f"{self.name} logs {text}", lambda: self.logged(text))
+
     def cli(self, command, *arguments):
         return hivemind(*command.split(), "--socket", self.socket, *arguments, program=self.program)
 

@@ -204,7 +204,7 @@ def test_a_bad_file_changes_nothing():
         line = servers.nodes[0].text[:servers.nodes[0].text.index("    - name: Corp")].count("\n") + 1
         location = f"{servers.nodes[0].file}:{line}:7: duplicate zone 'corp.internal'"
         until("the finding is told", lambda: servers.nodes[0].logged(location))
-        assert servers.nodes[0].logged("invalid configuration, reload skipped")
+        servers.nodes[0].wait_for_log("invalid configuration, reload skipped")
         assert servers.ttls() == [5] and servers.zone(0).startswith("matches the configuration")
         done = hivemind("check-config", servers.nodes[0].file)
         assert done.returncode == 2 and location in done.stderr, done

@@ -3,7 +3,7 @@
 import signal
 import subprocess
 
-from cluster import BUILD, ENVIRONMENT
+from cluster import BUILD, ENVIRONMENT, until
 
 LITE = BUILD / "bin" / "hivemind-lite"
 
@@ -32,6 +32,9 @@ class Lite:
 
     def logged(self, text):
         return self.log.exists() and text in self.log.read_text()
+
+    def wait_for_log(self, text):
+        until(f"the lite client logs {text}", lambda: self.logged(text))
 
     def stop(self):
         self.process.send_signal(signal.SIGTERM)

@@ -150,7 +150,7 @@ def test_a_lite_client_outlives_its_lease_holder():
             end = time.monotonic() + 4  # longer than the lease that the first one had
             until("the lease of old is over", lambda: moved() and time.monotonic() > end)
             assert outages == 0
-            assert lite.logged("registered through")
+            lite.wait_for_log("registered through")
             # And when it dies later, the new lease holder notices.
             lite.process.kill()
             cluster.answers("video", set(), servers=(other,))
@@ -210,7 +210,7 @@ def test_deregistration_works_without_a_quorum():
             with Lite(cluster, "cam", "--join", f"127.0.0.1:{port}", "--service",
                       "video:8080") as again:
                 cluster.answers("video", HERE)  # back, by the push alone
-                assert again.logged("not committed yet")
+                again.wait_for_log("not committed yet")
 
 
 def test_a_new_lite_client_waits_for_a_quorum():

@@ -118,7 +118,7 @@ def refuses_to_start_without_key(node, reason):
     saved = (node.data / "node.key").rename(node.data.parent / "saved")
     node.start()
     until("it says so", lambda: node.logged("node.key is missing"))
-    assert node.logged(reason) and node.wait() != 0
+    assert node.wait() != 0 and node.logged(reason)
     saved.rename(node.data / "node.key")
     node.start()
 

@@ -99,7 +99,7 @@ def test_faulty_receivers_do_not_block_queries():
                 receiver.shutdown(socket.SHUT_WR)
                 with contextlib.suppress(ConnectionError):
                     assert receiver.recv(4096) == b""
-        assert node.logged('reason="Protocol error"')
+        node.wait_for_log('reason="Protocol error"')
         with listener.accept()[0] as receiver:
             receiver.sendall(control(ACCEPT))
             until("it is connected", lambda: node.logged("dnstap receiver connected"))

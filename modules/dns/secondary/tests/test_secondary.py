@@ -243,7 +243,7 @@ def follow(kind):
                     assert lookup(server, f"m{change - 1}.{ZONE}", A)[1] == []
                 assert f"m{change}.{ZONE}. 300 in a 10.0.0.1" in transferred(servers[0][1]), "others take it from here"
             for node in nodes:
-                assert node.logged(f"serial=4 from=127.0.0.1:{port} how={kind.how}"), node.log.read_text()
+                node.wait_for_log(f"serial=4 from=127.0.0.1:{port} how={kind.how}")
             report = nodes[1].json("dns zones")[0]["transfers"]
             assert [(one["node"], one["from"], one["serial"]) for one in report if "from" in one] == \
                 [(node.name, f"127.0.0.1:{port}", 4) for node in nodes], report
@@ -385,7 +385,8 @@ def test_the_primary_with_the_newest_serial_is_used():
             stale.count = 2
             stale.change(RECORDS)
             until("the first one's change is there", lambda: serial(server, ZONE) == 3)
-            assert node.logged(f"serial=2 from=127.0.0.1:{ports[1]}") and node.logged(f"serial=3 from=127.0.0.1:{ports[0]}")
+            node.wait_for_log(f"serial=2 from=127.0.0.1:{ports[1]}")
+            node.wait_for_log(f"serial=3 from=127.0.0.1:{ports[0]}")
 
             done = node.cli("dns import", f"127.0.0.1:{ports[0]}", ZONE, "--format", "json")
             (output,) = json.loads(done.stdout)["not_served"]
@@ -448,7 +449,7 @@ def test_a_lower_serial_is_accepted_at_expiry_or_by_command():
             set_back(2100000000)
             found = until("it is taken", lambda: (now := serial(server, ZONE)) != 4000000001 and [now])
             assert found == [2100000001], found
-            assert node.logged("serial 2100000001 is lower than the local serial 4000000001"), node.log.read_text()
+            node.wait_for_log("serial 2100000001 is lower than the local serial 4000000001")
             set_back(0)
             done = until("it is taken by command", lambda: (done := node.cli("dns transfer", ZONE)).returncode == 0 and done)
             assert f"{ZONE} has serial 1, from 127.0.0.1:{port}" in done.stdout, done
@@ -476,7 +477,7 @@ def follow_signed(policy, proved=True, alike=True):
             primary.count = 100  # beyond the serials of signatures
             primary.change(RECORDS + "m.new A 10.0.0.1\nsvc HTTPS 1 CDN.Example.ORG.")
             until("the change is there", lambda: serial(server, ZONE) == serial(("127.0.0.1", port), ZONE) > 100)
-            assert node.logged("how=changes"), node.log.read_text()
+            node.wait_for_log("how=changes")
             for question in queries if alike else ():
                 ours, theirs = (simplified_proof(dig(at, *question.split(), "+dnssec")) for at in (server[1], port))
                 assert ours == theirs, (question, ours, theirs)

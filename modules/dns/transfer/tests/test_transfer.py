@@ -502,8 +502,9 @@ dns:
         secondary.sendto(question[:2] + struct.pack("!5H", 0x8400, 1, 1, 0, 0) + question[12:] +
                          struct.pack("!3HIH", 0xc00c, SOA, 1, 60, len(soa)) + soa, sender)
         assert acknowledge_notification() is None, "the secondary is asked only once"
-        assert bool(node.logged("raising the serial")) == (lead > 0)
+        assert lead or not node.logged("raising the serial")
         if lead:
+            node.wait_for_log("raising the serial")
             until("the serial is higher", lambda: serial(server, ZONE) > own_serial)
 
 
