@@ -618,11 +618,12 @@ static int announce_instance(struct hm_invocation *invocation)
                 instance->addr.port == own->announce.port);
     /* Renewing a TTL must stay cheap. */
     bool is_replacement = before && !is_renewal(&own->announce, before);
-    struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
-    if (hm_change_is_refused(invocation, &effect, &request, needs_declaration(own)) ||
+    const struct hm_message intent = {.kind = HM_MSG_announce, .announce = own->announce};
+    if (hm_change_is_refused(invocation, &effect, &intent, needs_declaration(own)) ||
         !check_block_port(invocation, before && !is_replacement)) {
         return EXIT_FAILED;
     }
+    struct hm_message request = intent;
     struct hm_message reply;
     int code = submit_instance(invocation, before, is_replacement, &request, &reply);
     if (code != EXIT_OK) {
@@ -638,7 +639,7 @@ static int announce_instance(struct hm_invocation *invocation)
         effect.mixes_protocols =
             hm_setting_warnings_print(&listings, &own->announce, reply.change_report.index);
     }
-    code = hm_health_wait_and_print(invocation, &request, &reply, &effect,
+    code = hm_health_wait_and_print(invocation, &request, &intent, &reply, &effect,
                                     &(struct hm_named_drains){}, own->announce.service.text, "");
     if (!invocation->options.json && hm_change_is_applied(&reply)) {
         print_advice(invocation, &own->announce, before, &reply.change_report, &effect, &listings);

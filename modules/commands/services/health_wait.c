@@ -222,9 +222,9 @@ static bool report_split_outage(const struct hm_change_effect *effect,
 }
 
 int hm_health_wait_and_print(struct hm_invocation *invocation, const struct hm_message *request,
-                             struct hm_message *reply, struct hm_change_effect *effect,
-                             const struct hm_named_drains *skipped, const char *subject,
-                             const char *what)
+                             const struct hm_message *intent, struct hm_message *reply,
+                             struct hm_change_effect *effect, const struct hm_named_drains *skipped,
+                             const char *subject, const char *what)
 {
     const char *time = hm_invocation_option(invocation, HM_KEY_WAIT_HEALTHY);
     bool waits = time && is_accepted(reply);
@@ -238,7 +238,7 @@ int hm_health_wait_and_print(struct hm_invocation *invocation, const struct hm_m
         return code;
     }
     if (hm_change_is_applied(reply)) {
-        hm_change_effect_measure(effect, &invocation->client, request, &reply->change_report);
+        hm_change_effect_measure(effect, &invocation->client, intent, &reply->change_report);
     }
     code = hm_change_print(invocation, request, reply, effect, subject, what);
     if (!waits) {

@@ -17,8 +17,9 @@ void hm_health_wait_check_option(const struct hm_invocation *invocation, struct 
 /* Like hm_change_print, for a command with the option. If the option was given, first waits until
  * the instances of `request` receive traffic, and replaces `reply` with the final response.
  * The wait omits the instances in `skipped`. Measures `effect`, which must have begun before the
- * change. Returns the exit code. */
+ * change, once the listed instances match `intent`. That message is `request` together with any
+ * settings that the configuration has supplied. Returns the exit code. */
 int hm_health_wait_and_print(struct hm_invocation *invocation, const struct hm_message *request,
-                             struct hm_message *reply, struct hm_change_effect *effect,
-                             const struct hm_named_drains *skipped, const char *subject,
-                             const char *what);
+                             const struct hm_message *intent, struct hm_message *reply,
+                             struct hm_change_effect *effect, const struct hm_named_drains *skipped,
+                             const char *subject, const char *what);

@@ -154,7 +154,7 @@ static int run_undrain(struct hm_invocation *invocation)
     if (code != EXIT_OK) {
         return code;
     }
-    code = hm_health_wait_and_print(invocation, request, &reply, &effect, &remaining,
+    code = hm_health_wait_and_print(invocation, request, request, &reply, &effect, &remaining,
                                     remaining.count ? "machine" : describe_selection(requested),
                                     " undrained,");
     hm_named_drains_print(&remaining);

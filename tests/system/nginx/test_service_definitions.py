@@ -311,6 +311,19 @@ def test_announce_and_withdraw_judge_only_their_own_entry(machine):
     machine.publish("own", 8292, site)  # the withdrawal has ended the drain
 
 
+def test_announce_recognizes_its_instance_at_once(machine):
+    """A command that does not find its tags in the node's list reads the list again, with pauses of 0.75 s in total."""
+    def time_announcement(*arguments):
+        started_s = time.monotonic()
+        machine.run("announce", *arguments)
+        return time.monotonic() - started_s
+
+    with run_application(8295), run_application(8298):
+        for arguments in (["pages", 8296, "--files", create_site(machine, "pages"), "--vhost", "pages.corp.internal", "--sticky"],
+                          ["relay", 8297, "--to", "127.0.0.1:8295"], ["checked", 8298, "--tag", "v1", "--check", "true"]):
+            until(f"{arguments[0]} is announced without the pauses", lambda: time_announcement(*arguments) < 0.75)
+
+
 def test_all_checks_of_a_list_must_pass(machine):
     site = machine.create("checked", {"index.html": "checked", "health.txt": "ok"})
     flag = machine.www / "flag"
