@@ -1,6 +1,6 @@
 #include "modules/commands/services/port_suggestion.h"
 
-#include "core/io/machine/port_owner.h"
+#include "core/io/os/port_lookup.h"
 #include "core/plugin_host/loading/settings_reader.h"
 #include "core/service/tags/relay_tag.h"
 
@@ -35,8 +35,10 @@ static bool is_port_free(const struct hm_conf_node *entries, uint16_t port)
             return false;
         }
     }
-    struct hm_port_owner owner;
-    return hm_port_owners(port, &owner, 1) == 0;
+    struct hm_port_lookup_entry sockets[HM_HELD_PORTS_MAX];
+    size_t count;
+    (void)hm_port_lookup_find(port, sockets, &count);
+    return !HM_FIND(sockets, count, one, one->listens);
 }
 
 static uint16_t find_free_port(const struct hm_conf_node *entries, const char *to, uint16_t first)

@@ -1,7 +1,7 @@
 #include "modules/commands/nginx/blocks/relay_block.h"
 
 #include "core/conf/quoting.h"
-#include "core/io/machine/port_owner.h"
+#include "core/io/os/port_lookup.h"
 #include "core/plugin_host/command_line/cli.h"
 #include "core/service/tags/files_tag.h"
 #include "ngx_hivemind/protocol/service_blocks.h"
@@ -93,10 +93,11 @@ void hm_relay_block_warn_of_open_target(const struct hm_block_definition *block)
     if (block->target_socket) {
         return;
     }
-    struct hm_port_owner owners[HM_PORT_OWNERS_MAX];
-    size_t count = hm_port_owners(block->target.port, owners, HM_COUNT(owners));
-    const struct hm_port_owner *open =
-        HM_FIND(owners, count, owner, owner->tcp && hm_addr_is_wildcard(&owner->addr));
+    struct hm_port_lookup_entry sockets[HM_HELD_PORTS_MAX];
+    size_t count;
+    (void)hm_port_lookup_find(block->target.port, sockets, &count);
+    const struct hm_port_lookup_entry *open =
+        HM_FIND(sockets, count, one, one->listens && one->tcp && hm_addr_is_wildcard(&one->addr));
     if (open) {
         hm_print_error("warning: the application listens on %s, so clients can bypass the "
                        "allowlists and logins of nginx. Let it listen only on %s",
