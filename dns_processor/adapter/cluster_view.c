@@ -422,7 +422,7 @@ static bool collect_added(void *context, const char *zone, const char *name, str
                           struct hm_dns_static_records *out)
 {
     static const char *const marks[] = {HM_DNS_STATIC_FILE, ""};
-    char within[HM_DNS_NAME_TEXT_BYTES + sizeof HM_DNS_STATIC_FILE];
+    HM_LOCAL(hm_buf, within);
     struct hm_dns_static_records added;
     struct hm_dns_role_record published;
     bool found = hm_dns_role_record_find(hm_module_records(context), zone, hm_bytes_of_text(name),
@@ -431,8 +431,9 @@ static bool collect_added(void *context, const char *zone, const char *name, str
         hm_dns_role_record_sets(&published.addresses, arena, out);
     }
     for (size_t i = 0; i < HM_COUNT(marks); i++) {
-        snprintf(within, sizeof within, "%s%s", name, marks[i]);
-        struct hm_bytes key = hm_dns_zone_key(arena, zone, hm_bytes_of_text(within));
+        hm_buf_set(&within, hm_bytes_of_text(name));
+        hm_buf_append_text(&within, marks[i]);
+        struct hm_bytes key = hm_dns_zone_key(arena, zone, hm_buf_view(&within));
         if (!read_static(context, key, arena, found ? &added : out)) {
             continue;
         }
@@ -456,14 +457,14 @@ static bool collect_static(void *context, const char *zone, const char *name,
     const struct hm_records *records = hm_module_records(context);
     struct hm_bytes value;
     struct hm_dns_static_records filed;
-    enum hm_dns_file_order order = hm_dns_file_option_of(records, zone).order;
-    bool added = order != HM_DNS_FILE_ALONE && collect_added(context, zone, name, arena, out);
-    if (order == HM_DNS_FILE_NONE ||
-        !hm_dns_blocks_find(records, zone, hm_bytes_of_text(name), &value) ||
+    const struct hm_dns_file_option option = hm_dns_file_option_of(records, zone);
+    bool added =
+        option.order != HM_DNS_FILE_ALONE && collect_added(context, zone, name, arena, out);
+    if (!hm_dns_blocks_find(records, zone, &option, hm_bytes_of_text(name), &value) ||
         !hm_dns_static_read(value, arena, &filed)) {
         return added;
     }
-    if (added && (order == HM_DNS_FILE_LAST || out->has_role_addresses)) {
+    if (added && (option.order == HM_DNS_FILE_LAST || out->has_role_addresses)) {
         hm_dns_static_merge(out, &filed);
         return true;
     }

@@ -8,7 +8,6 @@
 
 #include <hivemind/sites.h>
 
-#include <stdio.h>
 #include <string.h>
 
 /* Returns the zones that `synthesis` builds. Valid until the configuration changes. */
@@ -92,16 +91,15 @@ void hm_dns_synthesis_add(struct hm_dns_synthesis *synthesis, enum hm_dns_subjec
 static void queue_static_name(struct hm_dns_synthesis *synthesis, const char *zone,
                               struct hm_bytes within)
 {
-    char text[2 * HM_DNS_NAME_TEXT_BYTES];
+    HM_LOCAL(hm_buf, text);
     bool file;
     within = hm_dns_static_tail(within, &file);
-    bool is_apex = hm_bytes_equal(within, hm_bytes_of_text("@"));
-    int size = is_apex ? snprintf(text, sizeof text, "%s", zone)
-                       : snprintf(text, sizeof text, "%.*s.%s", HM_TEXT(within), zone);
-    if (size < (int)sizeof text) {
-        queue_item(synthesis, HM_DNS_SUBJECT_NAME,
-                   (struct hm_bytes){(const uint8_t *)text, (size_t)size});
+    if (!hm_text_is(within, "@")) {
+        hm_buf_set(&text, within);
+        hm_buf_append_text(&text, ".");
     }
+    hm_buf_append_text(&text, zone);
+    queue_item(synthesis, HM_DNS_SUBJECT_NAME, hm_buf_view(&text));
 }
 
 /* Queues all names of a zone that have static records or records of a role, or appear in its

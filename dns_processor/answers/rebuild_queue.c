@@ -30,7 +30,8 @@ bool hm_dns_rebuild_queue_is_empty(const struct hm_dns_rebuild_queue *queue)
     return queue->first == queue->count;
 }
 
-/* Frees the finished items of a queue that has not been empty for a long time. */
+/* Frees the finished items of a queue that has not been empty for a long time. This adds the
+ * pending items again, so it waits until they are few. */
 static void drop_finished_items(struct hm_dns_rebuild_queue *queue)
 {
     struct hm_dns_rebuild_queue pending = {0};
@@ -47,7 +48,7 @@ bool hm_dns_rebuild_queue_take(struct hm_dns_rebuild_queue *queue, struct hm_dns
         hm_dns_rebuild_queue_clear(queue);
         return false;
     }
-    if (queue->first > HM_DNS_SLICE && queue->first > queue->count / 2) {
+    if (queue->first > HM_DNS_SLICE && queue->first > queue->count / 8 * 7) {
         drop_finished_items(queue);
     }
     *out = queue->items[queue->first];

@@ -5,6 +5,7 @@
 #include "dns_processor/wire/packet.h"
 #include "dns_processor/wire/record_types.h"
 
+#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -287,8 +288,6 @@ static bool is_exact(ldns_rdf_type kind, const char *text, struct hm_bytes wire)
 {
     size_t size = wire.size;
     switch (kind) {
-    case LDNS_RDF_TYPE_A:
-    case LDNS_RDF_TYPE_AAAA:
     case LDNS_RDF_TYPE_STR:
     case LDNS_RDF_TYPE_LONG_STR:
     case LDNS_RDF_TYPE_TAG:
@@ -376,6 +375,12 @@ static bool convert_name(const struct parser *parser, const char *text)
     return status == HM_OK;
 }
 
+/* ldns would call the same function, and allocate twice for each address. */
+static bool convert_address(int family, size_t size, const char *text, struct hm_buf *out)
+{
+    return inet_pton(family, text, hm_buf_extend(out, size)) == 1;
+}
+
 static bool parse_field(struct parser *parser, ldns_rdf_type kind)
 {
     const char *text = next_field(parser, kind);
@@ -383,6 +388,10 @@ static bool parse_field(struct parser *parser, ldns_rdf_type kind)
         return false;
     }
     switch (kind) {
+    case LDNS_RDF_TYPE_A:
+        return convert_address(AF_INET, sizeof(struct in_addr), text, parser->out);
+    case LDNS_RDF_TYPE_AAAA:
+        return convert_address(AF_INET6, sizeof(struct in6_addr), text, parser->out);
     case LDNS_RDF_TYPE_DNAME:
         return convert_name(parser, text);
     case LDNS_RDF_TYPE_LOC: /* ldns accepts 61 minutes and trailing words */

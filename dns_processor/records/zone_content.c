@@ -249,19 +249,33 @@ static void leave_out_below_dnames(struct hm_dns_content *content)
     content->name_count = count;
 }
 
+/* Returns the first record after those with the name of `first`. */
+static const struct hm_dns_content_record *find_next_name(const struct hm_dns_content_record *first,
+                                                          const struct hm_dns_content_record *end)
+{
+    const struct hm_dns_content_record *at = first + 1;
+    while (at < end && hm_bytes_equal(at->name, first->name)) {
+        at++;
+    }
+    return at;
+}
+
 void hm_dns_content_finish(struct hm_dns_content *content, struct hm_conf_errors *errors)
 {
     if (content->record_count == 0) {
         return;
     }
     const struct hm_dns_content_record *end = content->records + content->record_count;
-    content->names = hm_arena_alloc(&content->arena, content->record_count, sizeof *content->names);
     HM_SORT(content->records, content->record_count, compare_records);
+    size_t name_count = 0;
+    for (const struct hm_dns_content_record *at = content->records; at < end;
+         at = find_next_name(at, end)) {
+        name_count++;
+    }
+    content->names = hm_arena_alloc(&content->arena, name_count, sizeof *content->names);
     for (const struct hm_dns_content_record *at = content->records; at < end;) {
         const struct hm_dns_content_record *first = at;
-        while (at < end && hm_bytes_equal(at->name, first->name)) {
-            at++;
-        }
+        at = find_next_name(first, end);
         add_name(content, first, at, errors);
     }
     if (content->has_dname && !content->accepts_all) {

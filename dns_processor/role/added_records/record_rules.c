@@ -71,8 +71,9 @@ static void add_zone_file(struct hm_dns_name_change *change, struct hm_bytes wit
 {
     struct hm_bytes value;
     struct hm_dns_static_records own;
-    if (hm_dns_file_option_of(change->records, change->zone).order == HM_DNS_FILE_FIRST &&
-        hm_dns_blocks_find(change->records, change->zone, within, &value) &&
+    const struct hm_dns_file_option option = hm_dns_file_option_of(change->records, change->zone);
+    if (option.order == HM_DNS_FILE_FIRST &&
+        hm_dns_blocks_find(change->records, change->zone, &option, within, &value) &&
         hm_dns_static_read(value, change->arena, &own)) {
         hm_dns_static_merge(&change->file, &own);
     }

@@ -45,6 +45,7 @@ static void end_block(struct block_builder *packing)
     put_u16(&packing->offsets, packing->offsets.size / 2);
     hm_buf_append(&packing->names, packing->offsets.data, packing->offsets.size);
     blocks->bytes += packing->names.size;
+    blocks->items = hm_grow(blocks->items, blocks->count, sizeof *blocks->items);
     blocks->items[blocks->count].first = hm_arena_copy(&blocks->arena, packing->first);
     blocks->items[blocks->count++].value =
         hm_arena_copy(&blocks->arena, hm_buf_view(&packing->names));
@@ -57,7 +58,6 @@ void hm_dns_blocks_pack(const struct hm_dns_content *content, struct hm_dns_bloc
     struct block_builder packing = {.blocks = out};
     uint64_t hash = 0;
     *out = (struct hm_dns_blocks){0};
-    out->items = hm_arena_alloc(&out->arena, content->name_count, sizeof *out->items);
     HM_EACH(content->names, content->name_count, name) {
         size_t size = name->name.size + name->records.size + HEAD_BYTES;
         if (packing.names.size + packing.offsets.size + size > HM_DNS_BLOCK_BYTES_MAX) {
@@ -79,6 +79,7 @@ void hm_dns_blocks_pack(const struct hm_dns_content *content, struct hm_dns_bloc
 
 void hm_dns_blocks_fini(struct hm_dns_blocks *blocks)
 {
+    hm_free(blocks->items);
     hm_arena_fini(&blocks->arena);
     *blocks = (struct hm_dns_blocks){0};
 }
@@ -180,20 +181,20 @@ static bool find_in_block(struct hm_bytes block, struct hm_bytes name, struct hm
     return index < count && compare_name(names, index, name, value) == 0;
 }
 
-bool hm_dns_blocks_find(const struct hm_records *records, const char *zone, struct hm_bytes name,
+bool hm_dns_blocks_find(const struct hm_records *records, const char *zone,
+                        const struct hm_dns_file_option *option, struct hm_bytes name,
                         struct hm_bytes *value)
 {
-    struct hm_dns_file_option option = hm_dns_file_option_of(records, zone);
     struct hm_name scope = hm_name_of(HM_DNS_SCOPE_FILES);
     HM_LOCAL(hm_arena, arena);
-    if (option.order == HM_DNS_FILE_NONE) {
+    if (option->order == HM_DNS_FILE_NONE) {
         return false;
     }
     /* Find the last block whose first name is not after this name. */
     size_t behind = hm_module_records_after(
-        records, &scope, hm_dns_block_key(&arena, zone, option.generation, name));
+        records, &scope, hm_dns_block_key(&arena, zone, option->generation, name));
     const struct hm_module_record *block =
-        behind ? block_at(records, zone, option.generation, behind - 1) : NULL;
+        behind ? block_at(records, zone, option->generation, behind - 1) : NULL;
     return block && find_in_block(block->value, name, value);
 }
 

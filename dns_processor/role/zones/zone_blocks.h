@@ -50,8 +50,9 @@ void hm_dns_file_option_write(const struct hm_dns_file_option *option, struct hm
 struct hm_dns_file_option hm_dns_file_option_of(const struct hm_records *records, const char *zone);
 
 /* Finds the records at a name, which is relative to the zone, for hm_dns_static_read. Returns false
- * if there are none. */
-bool hm_dns_blocks_find(const struct hm_records *records, const char *zone, struct hm_bytes name,
+ * if there are none. `option` is the zone's committed option. */
+bool hm_dns_blocks_find(const struct hm_records *records, const char *zone,
+                        const struct hm_dns_file_option *option, struct hm_bytes name,
                         struct hm_bytes *value);
 
 /* Iterates over all names of the committed content, in order. */

@@ -123,6 +123,24 @@ static void note_lookalike(struct file *file, const struct hm_buf *entry)
     }
 }
 
+static bool is_word_character(uint8_t byte)
+{
+    const uint8_t lower = byte | 0x20;
+    return (lower >= 'a' && lower <= 'z') || (byte >= '0' && byte <= '9') || byte == '.' ||
+           byte == '-';
+}
+
+/* Copies the following letters, digits, dots and hyphens at once. They are most of a file. */
+static void put_rest_of_word(struct file *file, struct hm_buf *entry)
+{
+    const uint8_t *end = file->next;
+    while (end < file->end && is_word_character(*end)) {
+        end++;
+    }
+    hm_buf_append(entry, file->next, (size_t)(end - file->next));
+    file->next = end;
+}
+
 /* Handles the next character. Returns true if the entry ends with it. */
 static bool handle_character(struct file *file, struct entry_state *open, struct hm_buf *entry)
 {
@@ -159,6 +177,7 @@ static bool handle_character(struct file *file, struct entry_state *open, struct
     } else {
         put_character(file, byte, entry);
         note_lookalike(file, entry);
+        put_rest_of_word(file, entry);
     }
     return false;
 }

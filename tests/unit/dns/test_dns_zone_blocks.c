@@ -62,6 +62,13 @@ static void put_blocks(struct hm_records *records, const struct hm_dns_blocks *b
     hm_arena_fini(&arena);
 }
 
+static bool find_name(const struct hm_records *records, const char *zone, struct hm_bytes name,
+                      struct hm_bytes *value)
+{
+    const struct hm_dns_file_option option = hm_dns_file_option_of(records, zone);
+    return hm_dns_blocks_find(records, zone, &option, name, value);
+}
+
 TEST(test_packed_names_are_found)
 {
     struct hm_dns_blocks blocks, others;
@@ -81,12 +88,12 @@ TEST(test_packed_names_are_found)
     }
     for (unsigned i = 0; i <= NAMES; i++) {
         snprintf(text, sizeof text, "h%u", i);
-        bool found = hm_dns_blocks_find(&records, ZONE, hm_bytes_of_text(text), &value);
+        bool found = find_name(&records, ZONE, hm_bytes_of_text(text), &value);
         assert_int_equal(found, i < NAMES);
         assert_true(!found || value.data[value.size - 1] == (uint8_t)i);
     }
-    assert_false(hm_dns_blocks_find(&records, ZONE, hm_bytes_of_text("a"), &value));
-    assert_false(hm_dns_blocks_find(&records, "internal", hm_bytes_of_text("h1"), &value));
+    assert_false(find_name(&records, ZONE, hm_bytes_of_text("a"), &value));
+    assert_false(find_name(&records, "internal", hm_bytes_of_text("h1"), &value));
     hm_dns_blocks_walk_begin(&walk, &records, ZONE);
     for (; hm_dns_blocks_walk_next(&walk, &name, &value); count++) {
         assert_true(hm_bytes_compare(before, name) < 0);
@@ -116,7 +123,7 @@ TEST(test_lookups_in_a_corrupt_block_stay_within_bounds)
         bytes[i / sizeof values] = values[i % sizeof values];
         blocks.items[0].value.data = bytes;
         put_blocks(&records, &blocks);
-        (void)hm_dns_blocks_find(&records, ZONE, hm_bytes_of_text("h7"), &value);
+        (void)find_name(&records, ZONE, hm_bytes_of_text("h7"), &value);
         hm_dns_blocks_walk_begin(&walk, &records, ZONE);
         while (hm_dns_blocks_walk_next(&walk, &name, &value)) {
             assert_true(name.size + value.size <= size);
