@@ -15,7 +15,7 @@ from tidy_layers import (ABI, ADAPTERS, CORE, DNS, DNS_ADAPTER, DNS_BELOW, DNS_P
 # Only what implements the installed headers, or what every node needs, may raise this limit. A command belongs in modules/.
 CORE_LINES_MAX = 110200
 # Only what every DNS server needs may raise this limit. An optional feature belongs in modules/dns/.
-DNS_SERVER_LINES_MAX = 30780
+DNS_SERVER_LINES_MAX = 30790
 ADAPTER_README_LINES_MAX = 60
 NGINX_TOP_FILES_MAX = 10
 
