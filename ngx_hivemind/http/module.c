@@ -112,6 +112,7 @@ static ngx_http_module_t context = {
     .preconfiguration = ngx_http_hivemind_add_variables,
     .postconfiguration = finish_configuration,
     .create_main_conf = ngx_http_hivemind_create_main_settings,
+    .init_main_conf = ngx_http_hivemind_init_main_settings,
     .create_srv_conf = ngx_http_hivemind_create_upstream_conf,
     .create_loc_conf = ngx_http_hivemind_create_location,
     .merge_loc_conf = merge_location,

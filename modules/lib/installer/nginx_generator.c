@@ -8,7 +8,6 @@
 #include "ngx_hivemind/protocol/local_config.h"
 
 #include <ctype.h>
-#include <glob.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -169,52 +168,6 @@ static bool must_inherit_buffers(const struct hm_nginx_install *nginx)
             hm_nginx_find_directive(http, "proxy_temp_file_write_size"));
 }
 
-static bool operator_sets_body_buffer(const struct hm_nginx_directive *first,
-                                      const struct hm_nginx_files *files)
-{
-    EACH_DIRECTIVE(first, item) {
-        if (strcmp(item->words[0], "client_body_buffer_size") == 0 &&
-            strcmp(item->file, files->sites) != 0 && strcmp(item->file, files->snippet) != 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* nginx does not read these files before the first setup. */
-static bool included_file_sets_body_buffer(const struct hm_nginx_files *files)
-{
-    HM_LOCAL(hm_buf, pattern);
-    HM_AUTO(globfree) glob_t found = {};
-    hm_buf_printf(&pattern, "%s*.conf", files->includes);
-    (void)glob(hm_buf_text(&pattern), 0, nullptr, &found);
-    for (size_t i = 0; i < found.gl_pathc; i++) {
-        HM_LOCAL(hm_nginx_config, config);
-        hm_nginx_config_read(found.gl_pathv[i], &config);
-        if (operator_sets_body_buffer(config.first, files)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* The generated `client_body_buffer_size` would override the value of the `http` block, and nginx
- * would reject a second value in the same server. Any server may include the snippet. */
-static bool must_omit_body_buffer(const struct hm_nginx_install *nginx, bool is_snippet)
-{
-    HM_LOCAL(hm_nginx_config, config);
-    hm_nginx_config_read(nginx->conf, &config);
-    const struct hm_nginx_directive *http = hm_nginx_find_block(&config, "http");
-    EACH_DIRECTIVE(http, item) {
-        const bool has_generated_text = is_snippet || strcmp(item->file, nginx->files.sites) == 0;
-        if (has_generated_text && operator_sets_body_buffer(item->children, &nginx->files)) {
-            return true;
-        }
-    }
-    return operator_sets_body_buffer(http, &nginx->files) ||
-           included_file_sets_body_buffer(&nginx->files);
-}
-
 /* The module replaces the path and the service of these requests. */
 static void write_login_location(struct hm_buf *out)
 {
@@ -250,16 +203,11 @@ static void write_login_location(struct hm_buf *out)
 
 /* nginx rejects a directive that appears twice in one block, so the operator needs the second
  * `include` to override a default of the server. */
-static void write_proxy_directives(const struct hm_setup_plan *plan, bool is_snippet,
-                                   struct hm_buf *out)
+static void write_proxy_directives(const struct hm_setup_plan *plan, struct hm_buf *out)
 {
     const char *includes = plan->nginx.files.includes;
     hm_buf_append_text(out,
                        "    client_max_body_size 0;  # no limit; nginx buffers uploads on disk\n");
-    if (!must_omit_body_buffer(&plan->nginx, is_snippet)) {
-        hm_buf_append_text(
-            out, "    client_body_buffer_size 128k;  # a smaller upload needs no temporary file\n");
-    }
     if (!must_inherit_buffers(&plan->nginx)) {
         hm_buf_append_text(
             out,
@@ -304,7 +252,7 @@ void hm_setup_write_nginx_snippet(const struct hm_setup_plan *plan, struct hm_bu
                        "# Include this file in your own `server` block, and add `server_name`.\n"
                        "# See `hivemind help customize-nginx`.\n");
     write_listeners(plan, out);
-    write_proxy_directives(plan, true, out);
+    write_proxy_directives(plan, out);
 }
 
 void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf *out)
@@ -328,7 +276,7 @@ void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf 
         out, ";\n"
              "    server_name hivemind.sites;  # special name: receives virtual hosts that match "
              "no other server block\n");
-    write_proxy_directives(plan, false, out);
+    write_proxy_directives(plan, out);
     hm_buf_append_text(
         out, "}\n"
              "\n"

@@ -5,9 +5,20 @@
 #include "ngx_hivemind/http/request/cache_bypass.h"
 #include "ngx_hivemind/http/request/request_log.h"
 
+static constexpr size_t raised_body_buffer_bytes = 128 << 10;
+
 void *ngx_http_hivemind_create_main_settings(ngx_conf_t *cf)
 {
     return ngx_pcalloc(cf->pool, sizeof(struct ngx_http_hivemind_main_settings));
+}
+
+char *ngx_http_hivemind_init_main_settings(ngx_conf_t *cf, void *data)
+{
+    struct ngx_http_hivemind_main_settings *settings = data;
+    const ngx_http_core_loc_conf_t *http =
+        ngx_http_conf_get_module_loc_conf(cf, ngx_http_core_module);
+    settings->sets_body_buffer = http->client_body_buffer_size != NGX_CONF_UNSET_SIZE;
+    return NGX_CONF_OK;
 }
 
 void *ngx_http_hivemind_create_location(ngx_conf_t *cf)
@@ -54,6 +65,23 @@ note_block_upstreams(const ngx_conf_t *cf, struct ngx_http_hivemind_location *se
     return NULL;
 }
 
+/* nginx reads an upload in parts of this size, and needs a temporary file for a larger upload. A
+ * generated directive would collide with the operator's directive in the same block. nginx has
+ * already filled in its default below `http`, so an explicit value of that size looks unset. */
+static void raise_body_buffer(ngx_conf_t *cf, const ngx_http_core_srv_conf_t *server,
+                              ngx_http_core_loc_conf_t *location)
+{
+    const struct ngx_http_hivemind_main_settings *http =
+        ngx_http_conf_get_module_main_conf(cf, ngx_http_hivemind_module);
+    const ngx_http_core_loc_conf_t *inherited =
+        ngx_http_get_module_loc_conf(server->ctx, ngx_http_core_module);
+    const size_t nginx_default = 2 * ngx_pagesize;
+    if (!http->sets_body_buffer && inherited->client_body_buffer_size == nginx_default &&
+        location->client_body_buffer_size == nginx_default) {
+        location->client_body_buffer_size = raised_body_buffer_bytes;
+    }
+}
+
 char *ngx_http_hivemind_merge_location(ngx_conf_t *cf, void *parent, void *child)
 {
     struct ngx_http_hivemind_location *location = child;
@@ -65,6 +93,7 @@ char *ngx_http_hivemind_merge_location(ngx_conf_t *cf, void *parent, void *child
     location->body_bytes_max = core->client_max_body_size;
     if (upstream && upstream->by_vhost) {
         core->client_max_body_size = 0;
+        raise_body_buffer(cf, server, core);
     }
     if (ngx_http_hivemind_merge_request_log(cf, parent, child) != NGX_OK) {
         return NGX_CONF_ERROR;

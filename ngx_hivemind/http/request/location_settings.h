@@ -14,6 +14,7 @@ struct ngx_http_hivemind_main_settings {
     ngx_int_t nginx_id_index;                     /* of $request_id */
     struct ngx_http_hivemind_log_file *log_files; /* a list of the request logs */
     const ngx_log_t *error_log; /* of the `http` block; nullptr: the top-level log applies */
+    bool sets_body_buffer;      /* the `http` block has `client_body_buffer_size` */
 };
 
 /* No field is inherited, unless its comment says so. */
@@ -44,8 +45,10 @@ struct ngx_http_hivemind_location {
     struct ngx_http_hivemind_log_file *request_log; /* nullptr: requests are not logged */
 };
 
-/* The handlers `create_main_conf`, `create_loc_conf` and `merge_loc_conf` of the module. */
+/* The module's handlers `create_main_conf`, `init_main_conf`, `create_loc_conf` and
+ * `merge_loc_conf`. */
 void *ngx_http_hivemind_create_main_settings(ngx_conf_t *cf);
+char *ngx_http_hivemind_init_main_settings(ngx_conf_t *cf, void *data);
 void *ngx_http_hivemind_create_location(ngx_conf_t *cf);
 char *ngx_http_hivemind_merge_location(ngx_conf_t *cf, void *parent, void *child);
 
