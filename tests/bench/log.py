@@ -191,6 +191,7 @@ def explain(busy, disk, busiest):
 {os.cpu_count()} CPUs, {busy:.0f}% busy before the run. All nodes and clients run on this machine and use loopback.
 Values are {VALUE_BYTES} bytes. Each client has one request in flight; the clients share up to {CONNECTIONS} connections to the leader.
 etcd is Debian's build with its default configuration. The cluster that is not being measured keeps running, idle.
+etcd also updates an index on disk, whereas the log only appends. `bench store` compares the same work.
 The load generator used at most {used:.0f}% of one CPU with Hivemind, and {peer_used:.0f}% with etcd.
 VM pauses, in which the hypervisor did not run this machine, took at most {still:.0f}% of a round with Hivemind,
 and {peer_still:.0f}% with etcd.

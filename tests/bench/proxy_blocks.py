@@ -14,6 +14,7 @@ from figures import Figures
 from php_pool import run_php
 from proxy_caddy import FILES, ZONE
 from proxy_load import Candidate, as_candidate, measure_together, send_requests, send_tls_requests, start_server
+from proxy_peers import CADDY_CIPHER, HTTP_SETTINGS
 
 BLOG = f"blog.{ZONE}"
 CADDY_PORT, PHP_PORT, FILES_PORTS = 9543, 8310, (8311, 8312)
@@ -35,7 +36,7 @@ https://%(name)s:%(port)d {
 
 
 def start_logging_machine(stack: contextlib.ExitStack, build: pathlib.Path | None = None) -> Machine:
-    machine = stack.enter_context(start_machine("sendfile on; tcp_nopush on; ssl_protocols TLSv1.2 TLSv1.3;", build))
+    machine = stack.enter_context(start_machine(f"{HTTP_SETTINGS} {CADDY_CIPHER}", build))
     machine.proxy.reload_with({"conf.d/log.conf": f"hivemind_request_log {machine.proxy.dir}/requests.log;"})
     return machine
 

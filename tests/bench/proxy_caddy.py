@@ -19,7 +19,7 @@ from block_machine import Machine, start_machine
 from cluster import DEADLINE_S, hivemind, until
 from figures import Figures
 from proxy_load import Candidate, as_candidate, measure_together, send_tls_requests, start_server
-from proxy_peers import ADMIN, SHOP, TLS_PROTOCOLS, ZONE, StaticPeers, send_browser_requests
+from proxy_peers import ADMIN, CADDY_CIPHER, HTTP_SETTINGS, SHOP, ZONE, StaticPeers, send_browser_requests
 from site_cluster import GeneratedProxy
 from site_file import apply, site
 from static_nginx import AUTHORIZATION, PASSWORD, USER, digest_password
@@ -135,7 +135,7 @@ def add_file_rows(figures: Figures, rounds: int, machine: Machine, caddy: Candid
 def add_caddy_rows(figures: Figures, rounds: int, program: str, static: StaticPeers, backend_ports: Sequence[int]) -> None:
     """The static peers proxy SHOP to `backend_ports`."""
     with contextlib.ExitStack() as stack:
-        machine = stack.enter_context(start_machine(f"sendfile on; tcp_nopush on; {TLS_PROTOCOLS}"))
+        machine = stack.enter_context(start_machine(f"{HTTP_SETTINGS} {CADDY_CIPHER}"))
         config = (machine.proxy.dir / "conf").read_text()
         machine.proxy.reload_with({"conf.d/log.conf": f"hivemind_request_log {machine.proxy.dir}/requests.log;",
                                    "conf": config.replace("access_log off;", f"access_log {machine.proxy.dir}/access.log;")})
@@ -150,7 +150,9 @@ def add_caddy_rows(figures: Figures, rounds: int, program: str, static: StaticPe
 
         logging = static.start(has_log=True)
         peers = [("static nginx with access.log", logging, 1.12),
-                 ("the same without keepalive", static.start(has_log=True, keeps_alive=False), 0.5), ("Caddy", caddy, 0.2)]
+                 ("the same without keepalive", static.start(has_log=True, keeps_alive=False), 0.5),
+                 ("static nginx with both logs and a request ID", static.start(sends_id=True, has_log=True, has_request_log=True), None),
+                 ("Caddy", caddy, 0.2)]
         candidates = [generated, *(candidate for _, candidate, _ in peers)]
         value, *peer_values = measure_together(rounds, *((one, send_browser_requests, [SHOP]) for one in candidates))
         for (peer, _, goal), peer_value in zip(peers, peer_values):

@@ -20,7 +20,7 @@ from figures import Figures
 from proxy_blocks import add_block_rows
 from proxy_caddy import SHOP, ZONE, add_caddy_rows
 from proxy_load import CONNECTIONS, CONNECTIONS_MAX, EVENTS, Candidate, as_candidate, measure_together, start_nginx, start_server
-from proxy_peers import ALLOWLISTS, TLS_PROTOCOLS, WIKI, StaticPeers, send_browser_requests, send_uploads
+from proxy_peers import ALLOWLISTS, HTTP_SETTINGS, WIKI, StaticPeers, send_browser_requests, send_uploads
 from site_cluster import GeneratedProxy
 from site_file import apply, site
 
@@ -92,7 +92,7 @@ def start_node(cluster):
 def start_generated_nginx(stack, cluster):
     """Returns a GeneratedProxy."""
     proxy = stack.enter_context(GeneratedProxy(cluster, "generated", NODE_PORT))
-    proxy.reload_with({"conf": (proxy.dir / "conf").read_text().replace("events { }", EVENTS), "conf.d/tls.conf": TLS_PROTOCOLS})
+    proxy.reload_with({"conf": (proxy.dir / "conf").read_text().replace("events { }", EVENTS), "conf.d/settings.conf": HTTP_SETTINGS})
     until("nginx serves the services", lambda: all(proxy.get(f"{service}.{ZONE}") == "200 hello" for service in list_services()))
     return proxy
 
@@ -151,10 +151,11 @@ def run_workloads(stack, rounds, caddy):
                       f"Each proxy has one worker or thread, and nginx and HAProxy have a limit of {CONNECTIONS_MAX} connections.",
                       f"In the rows beside Caddy {caddy_version} and the previous release, Hivemind writes its request log, and Caddy writes its access log. No other row has a log.",
                       "The static nginx has `keepalive 64` in the upstream of each service, and HAProxy has `http-reuse always`.",
-                      "The static nginx applies the same rule, with `allow`, `auth_basic` or `auth_request`.",
-                      "In a default installation, nginx also writes `access.log`, and so does the static nginx beside it.",
+                      "The static nginx applies the same rule, with `allow`, `auth_basic` or `auth_request`. With HEAD, `auth_request` can reuse its connection.",
+                      "Each nginx has `sendfile on` and `tcp_nopush on`, as in Debian's nginx.conf.",
+                      "In a default installation, nginx also writes `access.log`, and so does the static nginx beside it. The static nginx with both logs also writes buffered JSON lines.",
                       "Requests for pages have the headers of a browser, and Hivemind's table always has a rule.",
-                      "TLS uses version 1.3, an ECDSA certificate with P-256, and OpenSSL without its configuration file.")
+                      "TLS uses version 1.3, an ECDSA certificate with P-256, and OpenSSL without its configuration file. Beside Caddy, nginx uses Caddy's cipher, AES-128-GCM.")
 
     def add_rows(name, goal, peers, *load):
         """The goal applies to the first peer."""
@@ -169,7 +170,8 @@ def run_workloads(stack, rounds, caddy):
     add_rows("one site", 1.05, all_peers, send_browser_requests, [SHOP])
     add_rows(f"{len(BUSY_SERVICES)} busy services", 1.05, all_peers, send_browser_requests, [f"{name}.{ZONE}" for name in BUSY_SERVICES])
     add_rows(f"allowlist of 200 networks, {len(ALLOWLISTS)} sites", 1.05, fair_peer, send_browser_requests, list(ALLOWLISTS))
-    add_rows("login whose answer has a body", 1.0, fair_peer, send_browser_requests, [WIKI])
+    add_rows("login whose answer has a body", 1.0, {**fair_peer, "the same, checking with HEAD": static.start(sends_id=True, login_method="HEAD")},
+             send_browser_requests, [WIKI])
     for name, (size, goal) in UPLOAD_GOALS.items():
         add_rows(f"upload of {name}", goal, {"HAProxy": haproxy, **fair_peer}, send_uploads, size)
 

@@ -11,7 +11,15 @@ from static_nginx import BROWSER_HEADERS, LOGIN_RULE, PROXY_SETTINGS, create_pas
 ZONE = "corp.internal"
 SHOP, ADMIN, WIKI = f"shop.{ZONE}", f"admin.{ZONE}", f"wiki.{ZONE}"
 ALLOWLISTS = list_allowlists(ZONE)
-TLS_PROTOCOLS = "ssl_protocols TLSv1.2 TLSv1.3;"
+# From Debian's nginx.conf. Without sendfile, nginx copies an upload from its temporary file.
+HTTP_SETTINGS = "sendfile on; tcp_nopush on; ssl_protocols TLSv1.2 TLSv1.3;"
+# Caddy selects this cipher, whereas nginx would follow wrk, which prefers the slower AES-256.
+CADDY_CIPHER = "ssl_conf_command Ciphersuites TLS_AES_128_GCM_SHA256;"
+# The fields of Hivemind's request log for which nginx has a variable.
+REQUEST_LOG_FORMAT = """log_format requests escape=json '{"time":"$time_iso8601","id":"$request_id","client":"$remote_addr","site":"$host",'
+    '"method":"$request_method","path":"$uri","status":$status,"bytes":$body_bytes_sent,"service":"$proxy_host","instance":"$upstream_addr",'
+    '"user":"$remote_user","first_byte":"$upstream_header_time","duration":$request_time}';
+"""
 FIRST_PORT, TLS_OFFSET = 8080, 360
 UPLOAD_SCRIPT = pathlib.Path(__file__).with_name("proxy_upload.lua")
 
@@ -24,17 +32,22 @@ class StaticPeers:
         self.stack, self.certificate, self.services, self.login_port = stack, certificate, services, login_port
         self.ports = itertools.count(FIRST_PORT)
 
-    def start(self, *, sends_id: bool = False, has_log: bool = False, keeps_alive: bool = True) -> Candidate:
+    def start(self, *, sends_id: bool = False, has_log: bool = False, has_request_log: bool = False, keeps_alive: bool = True,
+              login_method: str = "GET") -> Candidate:
         port, directory = next(self.ports), self.certificate.parent
         listen = f"listen {port}; listen {port + TLS_OFFSET} ssl;"
-        config = f"{TLS_PROTOCOLS} ssl_certificate {self.certificate}; ssl_certificate_key {self.certificate}; {PROXY_SETTINGS}"
+        config = f"{HTTP_SETTINGS} ssl_certificate {self.certificate}; ssl_certificate_key {self.certificate}; {PROXY_SETTINGS}"
         if sends_id:
             config += "proxy_set_header X-Request-ID $request_id; add_header X-Request-ID $request_id always;\n"
         if has_log:
             listen += f" access_log {directory}/static-{port}.log;"
+        if has_request_log:
+            config += REQUEST_LOG_FORMAT
+            listen += f" access_log {directory}/static-{port}.json requests buffer=64k flush=1s;"
         for name, ports in self.services.items():
             config += format_upstream(name, ports, keeps_alive) + format_server(listen, f"{name}.{ZONE}", name)
-        rules = {ADMIN: create_password_rule(directory), WIKI: LOGIN_RULE, **{name: format_allow_rule(networks) for name, networks in ALLOWLISTS.items()}}
+        login = LOGIN_RULE.replace("internal;", f"internal; proxy_method {login_method};")
+        rules = {ADMIN: create_password_rule(directory), WIKI: login, **{name: format_allow_rule(networks) for name, networks in ALLOWLISTS.items()}}
         config += format_upstream("sso", [self.login_port]) + "".join(format_server(listen, name, "shop", rule) for name, rule in rules.items())
         return Candidate(start_nginx(self.stack, directory / f"static-{port}.conf", config, port), port, port + TLS_OFFSET)
 

@@ -247,6 +247,7 @@ def main():
         figures.add("CPU per DNS query", ours["CPU per DNS query", "us"], "us",
                     peer=f"CoreDNS {read_version(options.coredns)}", peer_value=measure_coredns(options.coredns))
     print(figures.table())
+    print("\nHivemind serves a registration before the commit, whereas Consul commits first.")
     if options.json:
         figures.write(options.json)
 
