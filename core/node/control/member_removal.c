@@ -192,24 +192,39 @@ static bool is_of_stopping(const struct hm_node *node, const struct hm_report *r
            report->incarnation >> 32 <= hm_swim_incarnation(&node->swim, &report->target) >> 32;
 }
 
+bool hm_member_removal_may_hold_roll_call(const struct hm_node *node)
+{
+    return hm_node_is_leader(node) &&
+           node->view->members.count > node->member_removal->roll_call.config.inquiries_min;
+}
+
+/* Returns true if the member has ignored a roll call, or if an observer suspects this boot. */
+static bool is_boot_in_doubt(const struct hm_node *node, const struct hm_id *id, uint64_t boot)
+{
+    const struct hm_member_removal *removal = node->member_removal;
+    const struct hm_failure_decision_inquiry *inquiry =
+        hm_failure_decision_find(&removal->decision, id);
+    return hm_roll_call_is_missing(&removal->roll_call, id) ||
+           (inquiry && inquiry->incarnation >> 32 >= boot);
+}
+
 /* Returns true if the report predates the target's latest boot, from which this node has
  * received messages. That includes reports without an incarnation, from an observer that started
  * while the target was offline. The observer would repeat the report until its next probe, so it
  * is notified that the target is alive.
  *
- * A cluster that is large enough for a roll call accepts reports without an incarnation, as it does
- * for the many members that this node does not monitor. In a mass failure, they come from
- * substitutes and are newer than this node's finding, and the notice would end a valid mark. */
+ * In a mass failure, reports without an incarnation come from substitutes, and are newer than this
+ * node's finding. In a large cluster, they therefore count once that boot is in doubt, and never
+ * cause the notice, which would end a valid mark. */
 static bool is_of_former_start(struct hm_node *node, const struct hm_peer *from,
                                const struct hm_report *report)
 {
-    if (report->incarnation == 0 &&
-        node->view->members.count > node->member_removal->roll_call.config.inquiries_min) {
-        return false;
-    }
     uint64_t incarnation = hm_swim_incarnation(&node->swim, &report->target);
     bool is_outdated = report->gone && report->incarnation >> 32 < incarnation >> 32 &&
                        hm_swim_state(&node->swim, &report->target) == HM_SWIM_STATE_ALIVE;
+    if (is_outdated && report->incarnation == 0 && hm_member_removal_may_hold_roll_call(node)) {
+        return !is_boot_in_doubt(node, &report->target, incarnation >> 32);
+    }
     if (is_outdated) {
         hm_io_queue_send(node, from,
                          &HM_MSG(alive, .target = report->target, .incarnation = incarnation));
@@ -247,13 +262,12 @@ static bool may_have_stopped(struct hm_node *node, const struct hm_report *repor
                                     (uint16_t)((end - node->now + 999) / 1000));
 }
 
-/* Discards the target's graceful stop if the observer has seen a later boot. The log does not
- * record every restart of a plain host. */
-static void forget_stop_before_restart(struct hm_node *node, const struct hm_report *report)
+void hm_member_removal_note_incarnation(struct hm_node *node, const struct hm_id *id,
+                                        uint64_t incarnation)
 {
     struct hm_member_removal *removal = node->member_removal;
     HM_FILTER(removal->stops, removal->stop_count, one,
-              !hm_id_equal(&one->id, &report->target) || one->boot >= report->incarnation >> 32);
+              !hm_id_equal(&one->id, id) || one->boot >= incarnation >> 32);
 }
 
 /* Returns true if the member has announced a graceful stop, and has not restarted since. */
@@ -303,7 +317,7 @@ void hm_member_removal_on_report(struct hm_node *node, const struct hm_sender *s
             &node->swim, node->now, &(struct hm_peer){.id = report.target},
             &HM_MSG(alive, .target = report.target, .incarnation = report.incarnation));
     }
-    forget_stop_before_restart(node, &report);
+    hm_member_removal_note_incarnation(node, &report.target, report.incarnation);
     if (hm_members_find(&node->view->members, &sender->peer.id) &&
         hm_roll_call_input(&node->member_removal->roll_call, node->now, &sender->peer.id,
                            message)) {

@@ -23,6 +23,13 @@ uint64_t hm_member_removal_mark_of(uint64_t joined, const struct hm_addr *probed
 /* On a control node, records that a member has announced a graceful stop. If the member is removed
  * before it restarts, the event is `member_stopped` instead of `member_failed`. */
 void hm_member_removal_note_stop(struct hm_node *node, const struct hm_member_stops *stop);
+/* Discards the member's graceful stop if `incarnation` belongs to a later boot. The log does not
+ * record every restart of a plain host. */
+void hm_member_removal_note_incarnation(struct hm_node *node, const struct hm_id *id,
+                                        uint64_t incarnation);
+
+/* Returns true if this node leads a cluster that is large enough for a roll call. */
+bool hm_member_removal_may_hold_roll_call(const struct hm_node *node);
 
 /* Records a sign that a member has not failed: an authenticated frame, or the announcement of a
  * stop. A roll call then leaves the member to the ordinary rules. */

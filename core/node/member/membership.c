@@ -153,14 +153,16 @@ static bool is_hint_redundant(const struct hm_node *node, const struct hm_id *ta
 }
 
 /* A broken link between this node and the target says nothing about the links of the consumers, so
- * that suspicion applies only to this node's own catalog. */
+ * that suspicion applies only to this node's own catalog. So do the suspicions of a large cluster's
+ * leader, which probes every member that it cannot reach, and which has the marks instead. */
 static void send_hint(struct hm_node *node, const struct hm_id *target, uint64_t incarnation,
                       bool suspected)
 {
     if (suspected && is_hint_redundant(node, target, incarnation)) {
         return;
     }
-    bool is_local = suspected && hm_swim_has_broken_link(&node->swim, target);
+    bool is_local = suspected && (hm_swim_has_broken_link(&node->swim, target) ||
+                                  hm_member_removal_may_hold_roll_call(node));
     bool may_stay_local = is_local || node->now < node->swim.stalled_until;
     forget_hint(node, target);
     if (suspected && !may_stay_local) {
@@ -251,6 +253,7 @@ static void handle_notice(struct hm_node *node, const struct hm_effect *effect)
         break;
     case HM_SWIM_ALIVE:
         hm_io_queue_log(node, HM_LOG_INFO, "alive again", "name=%s", name_of(node, id));
+        hm_member_removal_note_incarnation(node, id, effect->number);
         send_hint(node, id, effect->number, false);
         break;
     case HM_SWIM_STOPPING:
@@ -267,6 +270,7 @@ static void handle_notice(struct hm_node *node, const struct hm_effect *effect)
     case HM_SWIM_RETURNED:
         hm_io_queue_log(node, HM_LOG_INFO, "failure report withdrawn", "name=%s",
                         name_of(node, id));
+        hm_member_removal_note_incarnation(node, id, effect->number);
         report_member(node, id, false);
         send_hint(node, id, effect->number, false);
         break;

@@ -1,4 +1,5 @@
 /* Tests which suspicions reach the consumers while the link between two members is broken. */
+#include "core/node/control/member_removal_internal.h"
 #include "tests/unit/secure_world.h"
 
 static bool is_suspected(const struct cluster *cluster, size_t consumer)
@@ -63,5 +64,23 @@ TEST(test_a_host_behind_a_broken_link_leaves_the_rotation_only_during_a_pause)
         run_for(&cluster, 4 * HM_HINT_MS);
         expect_in_rotation(&cluster);
     }
+    finish(&cluster);
+}
+
+/* The leader's queries to observers time out, so the leader probes those observers too. */
+TEST(test_a_leader_that_is_cut_off_keeps_the_hosts_of_a_large_cluster_in_rotation)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    while (cluster.count < NODES_MAX) {
+        start(&cluster, (char[]){(char)('a' + cluster.count), 0}, &host_module, false);
+    }
+    run_for(&cluster, 2 * HM_SWIM_TEMPORARY_MS);
+    size_t leader = leader_of(&cluster);
+    cluster.nodes[leader]->member_removal->roll_call.config.inquiries_min = NODES_MAX - 1;
+    for (size_t host = HOST; host < NODES_MAX; host++) {
+        cluster.broken_links[leader][host] = cluster.broken_links[host][leader] = true;
+    }
+    expect_in_rotation(&cluster);
     finish(&cluster);
 }

@@ -1,7 +1,8 @@
 /* Tests complete nodes on a lossless network in virtual time: bootstrap, joins, announcements,
  * failures and leaves. The simulator tests the same operations with faults. */
 #include "core/base/memory.h"
-#include "core/node/runtime/envelope.h"
+#include "core/node/control/member_removal_internal.h"
+#include "core/node/runtime/io_queue.h"
 #include "core/state/state.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
@@ -162,23 +163,22 @@ TEST(test_a_node_that_was_offline_for_long_returns)
     finish(&cluster);
 }
 
+static void send_to_leader(struct cluster *cluster, size_t from, const struct hm_message *message)
+{
+    size_t leader = leader_of(cluster);
+    struct hm_peer peer = {hm_node_id(cluster->nodes[leader]), addr_of(leader)};
+    hm_io_queue_send(cluster->nodes[from], &peer, message);
+    drain(cluster, from);
+}
+
 /* All possible observers of the last node send late reports about its previous incarnation. */
 static void report_late(struct cluster *cluster, uint64_t joined, uint64_t boot)
 {
-    size_t leader = leader_of(cluster);
-    struct hm_message report = {.kind = HM_MSG_report};
-    report.report = (struct hm_report){.target = hm_node_id(cluster->nodes[6]),
-                                       .incarnation = boot << 32,
-                                       .joined = joined,
-                                       .gone = true};
+    uint64_t mark = hm_member_removal_mark_of(joined, &cluster->configs[6].addr);
     for (size_t i = 0; i < 6; i++) {
-        struct hm_buf payload = {0};
-        hm_envelope_put(cluster->nodes[i], true, &payload);
-        hm_message_encode(&payload, &report);
-        hm_node_receive(cluster->nodes[leader], cluster->now, &cluster->configs[i].addr, true,
-                        cluster->cluster_ids[i], hm_buf_view(&payload));
-        drain(cluster, leader);
-        hm_buf_fini(&payload);
+        send_to_leader(cluster, i,
+                       &HM_MSG(report, .target = hm_node_id(cluster->nodes[6]),
+                               .incarnation = boot << 32, .joined = mark, .gone = true));
     }
 }
 
@@ -247,23 +247,49 @@ static size_t holders_of(const struct cluster *cluster, size_t number)
     return count;
 }
 
+/* Starts seven nodes, and restarts the last node. Returns the leader's state. */
+static struct hm_member_removal *start_and_restart(struct cluster *cluster)
+{
+    start_seven(cluster);
+    stop(cluster, 6);
+    hm_node_free(cluster->nodes[6]);
+    boot(cluster, 6);
+    run_for(cluster, 1000);
+    return cluster->nodes[leader_of(cluster)]->member_removal;
+}
+
 /* A node returns from a planned stop. Some observers missed the stop notice, and only saw the
- * node offline. */
+ * node offline. The cluster may be large enough for a roll call. */
 TEST(test_late_reports_of_an_absence_are_ignored)
 {
-    for (uint64_t boot_number = 0; boot_number < 2; boot_number++) {
+    for (unsigned variant = 0; variant < 4; variant++) {
         struct cluster cluster = {0};
-        start_seven(&cluster);
+        start_and_restart(&cluster)->roll_call.config.inquiries_min = variant / 2 ? 6 : 7;
         uint64_t joined = joined_of(&cluster, 6);
-        stop(&cluster, 6);
-        hm_node_free(cluster.nodes[6]);
-        boot(&cluster, 6);
-        run_for(&cluster, 1000);
-        report_late(&cluster, joined, boot_number);
+        report_late(&cluster, joined, variant % 2);
         run_for(&cluster, 2000);
+        assert_int_equal(members(&cluster, 3), 7);
         assert_int_equal(joined_of(&cluster, 6), joined);
         finish(&cluster);
     }
+}
+
+/* The first suspicion comes from a new observer, which does not know the node's boot. */
+TEST(test_a_pause_after_a_restart_has_a_grace_period)
+{
+    struct cluster cluster = {0};
+    start_and_restart(&cluster)->decision.config.grace_ms = HM_UNRESPONSIVE_GRACE_MS;
+    for (size_t i = 0; i < 6; i++) {
+        cluster.broken_links[i][6] = cluster.broken_links[6][i] = true;
+    }
+    send_to_leader(&cluster, 5,
+                   &HM_MSG(suspect, .target = hm_node_id(cluster.nodes[6]), .suspected = true,
+                           .target_addr = addr_of(6), .by = hm_node_id(cluster.nodes[5])));
+    run_for(&cluster, HM_UNRESPONSIVE_GRACE_MS);
+    assert_int_equal(members(&cluster, 3), 7);
+    run_for(&cluster, 5000);
+    assert_int_equal(members(&cluster, 3), 6);
+    finish(&cluster);
 }
 
 /* Streams to a process close when it crashes, long before the next probe. */
