@@ -25,7 +25,7 @@ CALL_CHECKED_FOLDERS = ["core/node", *NGINX_API]
 
 # These folders have several engines, which do not include each other. Any engine may include the common headers.
 ENGINE_FOLDERS = ["core/gossip", "core/push"]
-ENGINE_COMMON = ["core/gossip/rings.h"]
+ENGINE_COMMON = ["core/gossip/rings.h", "core/gossip/mark_schedule.h"]
 
 # Banned calls: (name of the group, checked folders, exempt files, functions).
 PURE = CORE + ["core/name_registry"] + OUTPUT

@@ -74,8 +74,7 @@ void hm_failure_decision_clear(struct hm_failure_decision *decision)
     decision->tick_at = HM_NEVER;
     decision->decided_at = HM_NEVER;
     decision->settled_at = HM_NEVER;
-    decision->new_marks_at = HM_NEVER;
-    decision->repeat_marks_at = HM_NEVER;
+    hm_mark_schedule_init(&decision->marks);
     decision->recovered_count = 0;
     decision->closed_count = 0;
 }
@@ -423,7 +422,7 @@ static void probe_for_crash(struct hm_failure_decision *decision,
 
 static void schedule_marks(struct hm_failure_decision *decision, hm_ms now)
 {
-    decision->new_marks_at = hm_max(now, decision->marked_at + MARK_INTERVAL_MS);
+    decision->marks.changes_at = hm_max(now, decision->marked_at + MARK_INTERVAL_MS);
 }
 
 /* Does nothing if there are no grace periods. The additional round lets the observers reach a
@@ -873,6 +872,6 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
 
 hm_ms hm_failure_decision_deadline(const struct hm_failure_decision *decision)
 {
-    hm_ms marks_at = hm_min(decision->new_marks_at, decision->repeat_marks_at);
+    hm_ms marks_at = hm_mark_schedule_deadline(&decision->marks);
     return hm_min(hm_min(removal_due(decision), marks_at), decision->tick_at);
 }

@@ -22,6 +22,7 @@
 
 #include "core/base/hash_index.h"
 #include "core/effects/effect.h"
+#include "core/gossip/mark_schedule.h"
 
 /* Callbacks into the leader's member list. `context` is passed to each callback. */
 struct hm_failure_decision_config {
@@ -96,25 +97,10 @@ struct hm_failure_decision {
     hm_ms reported_at;             /* when hm_failure_decision_gone last returned a member */
     hm_ms debt_until;              /* paces the inquiries about unresponsive observers */
     hm_ms marked_at;               /* when hm_failure_decision_marks last had work */
-    hm_ms new_marks_at;            /* when to return the changed marks, or HM_NEVER */
-    hm_ms repeat_marks_at;         /* when to return all marks, or HM_NEVER */
+    struct hm_mark_schedule marks; /* when it has work again */
     struct hm_node_ref *recovered; /* marked members that have responded since `marked_at` */
     size_t recovered_count;
     struct hm_node_ref *closed; /* marked members whose inquiry was closed; see hm_failure_marks */
-    size_t closed_count;
-};
-
-/* Marks to send to the nodes with a catalog, and changes to log. A zeroed struct is empty. */
-struct hm_failure_marks {
-    struct hm_node_ref *unresponsive;
-    size_t unresponsive_count;
-    struct hm_node_ref *recovered; /* send these first, because a member may be in both lists */
-    size_t recovered_count;
-    struct hm_node_ref *begun; /* the members of `unresponsive` whose mark is new */
-    size_t begun_count;
-    /* Members whose mark is no longer repeated, although no observer has found them alive. They
-     * have rejoined or were removed, or the reports about them have expired. */
-    struct hm_node_ref *closed;
     size_t closed_count;
 };
 
@@ -175,4 +161,3 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
  * grace periods. `closed` is returned without a delay. The caller frees `out`. */
 void hm_failure_decision_marks(struct hm_failure_decision *decision, hm_ms now,
                                struct hm_failure_marks *out);
-void hm_failure_marks_fini(struct hm_failure_marks *marks);

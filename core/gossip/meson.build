@@ -5,6 +5,7 @@ gossip_sources = files(
   'gossip_feed.c',
   'gossip_feed_links.c',
   'join_batch.c',
+  'mark_schedule.c',
   'partial_view.c',
   'rings.c',
   'roll_call.c',

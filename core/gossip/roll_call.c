@@ -36,7 +36,6 @@ constexpr hm_ms PROPOSAL_WAIT_MS = 4000; /* maximum wait of a decision for the o
 /* A proposal counts as lost when none of its members has been removed for this long. */
 constexpr hm_ms PROPOSAL_LOST_MS = 3000;
 constexpr hm_ms MARK_CHANGES_MS = 100; /* changed marks are collected for this long */
-constexpr hm_ms MARK_REPEAT_MS = 1000;
 
 enum stage : uint8_t { SETTLED, CALLED, MARKED, VOTING, DECIDED, PROPOSED };
 
@@ -73,10 +72,8 @@ struct budget {
 
 void hm_roll_call_init(struct hm_roll_call *roll, const struct hm_roll_call_config *config)
 {
-    *roll = (struct hm_roll_call){.config = *config,
-                                  .decided_at = HM_NEVER,
-                                  .marks_at = HM_NEVER,
-                                  .repeat_marks_at = HM_NEVER};
+    *roll = (struct hm_roll_call){.config = *config, .decided_at = HM_NEVER};
+    hm_mark_schedule_init(&roll->marks);
 }
 
 void hm_roll_call_clear(struct hm_roll_call *roll)
@@ -134,7 +131,7 @@ static void set_stage(struct hm_roll_call *roll, struct hm_roll_entry *entry, en
 
 static void schedule_marks(struct hm_roll_call *roll, hm_ms now)
 {
-    roll->marks_at = hm_min(roll->marks_at, now + MARK_CHANGES_MS);
+    roll->marks.changes_at = hm_min(roll->marks.changes_at, now + MARK_CHANGES_MS);
 }
 
 static void forget_entry(struct hm_roll_call *roll, struct hm_roll_entry *entry)
@@ -448,7 +445,7 @@ static hm_ms step_due(const struct hm_roll_call *roll)
         return roll->step_at;
     }
     /* The last step frees the list, after the last marks were returned. */
-    bool may_end = hm_roll_call_is_active(roll) && roll->marks_at == HM_NEVER;
+    bool may_end = hm_roll_call_is_active(roll) && roll->marks.changes_at == HM_NEVER;
     return may_end ? hm_max(roll->step_at, roll->exempt_until) : HM_NEVER;
 }
 
@@ -472,14 +469,10 @@ static hm_ms proposal_due(const struct hm_roll_call *roll)
     return roll->decided_at + PROPOSAL_WAIT_MS;
 }
 
-static hm_ms marks_due(const struct hm_roll_call *roll)
-{
-    return hm_min(roll->marks_at, roll->repeat_marks_at);
-}
-
 hm_ms hm_roll_call_deadline(const struct hm_roll_call *roll)
 {
-    return hm_min(step_due(roll), hm_min(proposal_due(roll), marks_due(roll)));
+    hm_ms marks_at = hm_mark_schedule_deadline(&roll->marks);
+    return hm_min(step_due(roll), hm_min(proposal_due(roll), marks_at));
 }
 
 /* ---- output ---- */
@@ -503,41 +496,23 @@ size_t hm_roll_call_gone(struct hm_roll_call *roll, hm_ms now, struct hm_node_re
     return count;
 }
 
-void hm_roll_call_marks(struct hm_roll_call *roll, hm_ms now, struct hm_roll_marks *out)
+void hm_roll_call_marks(struct hm_roll_call *roll, hm_ms now, struct hm_failure_marks *out)
 {
-    if (now < marks_due(roll)) {
+    if (now < hm_mark_schedule_deadline(&roll->marks)) {
         return;
     }
-    bool repeats = now >= roll->repeat_marks_at;
     bool has_marks = false;
     HM_EACH(roll->entries, roll->list.count, entry) {
         if (entry->stage < MARKED) {
             continue;
         }
         has_marks = true;
-        if (!entry->is_announced) {
-            HM_APPEND(out->begun, out->begun_count).id = *id_of(roll, entry);
-        }
-        if (repeats || !entry->is_announced) {
-            HM_APPEND(out->unresponsive, out->unresponsive_count).id = *id_of(roll, entry);
-        }
+        hm_mark_schedule_add(&roll->marks, now, id_of(roll, entry), !entry->is_announced, out);
         entry->is_announced = true;
     }
     out->recovered = roll->recovered;
     out->recovered_count = roll->recovered_count;
     roll->recovered = nullptr;
     roll->recovered_count = 0;
-    roll->marks_at = HM_NEVER;
-    if (!has_marks) {
-        roll->repeat_marks_at = HM_NEVER;
-    } else if (repeats || roll->repeat_marks_at == HM_NEVER) {
-        roll->repeat_marks_at = now + MARK_REPEAT_MS;
-    }
-}
-
-void hm_roll_marks_fini(struct hm_roll_marks *marks)
-{
-    hm_free(marks->recovered);
-    hm_free(marks->unresponsive);
-    hm_free(marks->begun);
+    hm_mark_schedule_end_round(&roll->marks, now, has_marks);
 }

@@ -13,6 +13,7 @@
 #pragma once
 
 #include "core/effects/effect.h"
+#include "core/gossip/mark_schedule.h"
 #include "core/gossip/roll_list.h"
 
 /* Open inquiries at which the leader starts a roll call. A smaller cluster never has one. */
@@ -55,21 +56,10 @@ struct hm_roll_call {
     hm_ms exempt_until;            /* the list is kept until the last exemption ends */
     hm_ms decided_at;              /* the oldest decision that is not proposed, or HM_NEVER */
     hm_ms removed_at;              /* the last proposal, or removal of a proposed member */
-    hm_ms marks_at;                /* when to return the changed marks, or HM_NEVER */
-    hm_ms repeat_marks_at;         /* when to return all marks, or HM_NEVER */
+    struct hm_mark_schedule marks; /* when hm_roll_call_marks has work */
     size_t undecided;              /* members that are called, marked or voting */
     struct hm_node_ref *recovered; /* members whose mark has ended, but was not returned yet */
     size_t recovered_count;
-};
-
-/* Marks to send to the nodes with a catalog. A zeroed struct is empty. */
-struct hm_roll_marks {
-    struct hm_node_ref *recovered; /* send these first, because a member may be in both lists */
-    size_t recovered_count;
-    struct hm_node_ref *unresponsive;
-    size_t unresponsive_count;
-    struct hm_node_ref *begun; /* the members of `unresponsive` whose mark is new */
-    size_t begun_count;
 };
 
 void hm_roll_call_init(struct hm_roll_call *roll, const struct hm_roll_call_config *config);
@@ -116,5 +106,4 @@ size_t hm_roll_call_gone(struct hm_roll_call *roll, hm_ms now, struct hm_node_re
 
 /* Fills the empty `out` with the marks that are due: all marks once a second, and changes within
  * 100 ms. The caller frees `out`. */
-void hm_roll_call_marks(struct hm_roll_call *roll, hm_ms now, struct hm_roll_marks *out);
-void hm_roll_marks_fini(struct hm_roll_marks *marks);
+void hm_roll_call_marks(struct hm_roll_call *roll, hm_ms now, struct hm_failure_marks *out);

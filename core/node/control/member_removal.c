@@ -496,15 +496,13 @@ static void log_mark_list(struct hm_node *node, const char *event, const struct 
     }
 }
 
-static void send_marks(struct hm_node *node)
+static void send_marks(struct hm_node *node, const struct hm_failure_marks *marks)
 {
-    HM_LOCAL(hm_failure_marks, marks);
-    hm_failure_decision_marks(&node->member_removal->decision, node->now, &marks);
-    send_mark_list(node, marks.recovered, marks.recovered_count, false);
-    send_mark_list(node, marks.unresponsive, marks.unresponsive_count, true);
-    log_mark_list(node, "unresponsive mark ended", marks.recovered, marks.recovered_count);
-    log_mark_list(node, "unresponsive mark ended", marks.closed, marks.closed_count);
-    log_mark_list(node, "marked as unresponsive", marks.begun, marks.begun_count);
+    send_mark_list(node, marks->recovered, marks->recovered_count, false);
+    send_mark_list(node, marks->unresponsive, marks->unresponsive_count, true);
+    log_mark_list(node, "unresponsive mark ended", marks->recovered, marks->recovered_count);
+    log_mark_list(node, "unresponsive mark ended", marks->closed, marks->closed_count);
+    log_mark_list(node, "marked as unresponsive", marks->begun, marks->begun_count);
 }
 
 static void pump_roll_call(struct hm_node *node)
@@ -515,13 +513,10 @@ static void pump_roll_call(struct hm_node *node)
     if (!hm_roll_call_is_active(roll)) {
         return;
     }
-    HM_LOCAL(hm_roll_marks, marks);
+    HM_LOCAL(hm_failure_marks, marks);
     propose_roll_call_removals(node);
     hm_roll_call_marks(roll, node->now, &marks);
-    send_mark_list(node, marks.recovered, marks.recovered_count, false);
-    send_mark_list(node, marks.unresponsive, marks.unresponsive_count, true);
-    log_mark_list(node, "unresponsive mark ended", marks.recovered, marks.recovered_count);
-    log_mark_list(node, "marked as unresponsive", marks.begun, marks.begun_count);
+    send_marks(node, &marks);
     while (hm_io_queue_send_effects(node, &roll->outbox, &effect)) {
     }
 }
@@ -532,8 +527,10 @@ static void pump_failures(struct hm_node *node)
     if (hm_node_is_leader(node)) {
         pump_roll_call(node);
     }
+    HM_LOCAL(hm_failure_marks, marks);
     propose_removals(node);
-    send_marks(node);
+    hm_failure_decision_marks(&node->member_removal->decision, node->now, &marks);
+    send_marks(node, &marks);
     while (hm_io_queue_send_effects(node, &node->member_removal->decision.outbox, &effect)) {
     }
 }
