@@ -247,6 +247,16 @@ void hm_shares_remove_failure(struct hm_state *state, const struct hm_id *id);
 /* Returns true if the host is counted as failed, and one of its services has lost more than half of
  * its instances. */
 bool hm_shares_has_lost_service(const struct hm_state *state, const struct hm_id *id);
+/* Like hm_shares_add_failure, for a host that is not counted as failed and whose committed config
+ * the caller has decoded. */
+void hm_shares_fail_host(struct hm_state *state, const struct hm_id *id,
+                         const struct hm_host_config *config);
+/* Returns true if the host is counted as failed. */
+bool hm_shares_has_failure(const struct hm_state *state, const struct hm_id *id);
+/* Sets `out[i]` to true if a service of `hosts[i]` will have lost more than half of its instances
+ * when all these hosts have failed. */
+void hm_shares_predict_losses(const struct hm_state *state, const struct hm_node_ref *hosts,
+                              size_t count, bool *out);
 void hm_shares_free(struct hm_state *state);
 /* Decodes a host config into `arena`. Returns false if this release cannot decode it. */
 bool hm_shares_read_config(struct hm_bytes config, struct hm_arena *arena,

@@ -11,6 +11,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization/authorization.h"
+#include "core/state/membership/removal_brake.h"
 #include "core/state/outages/outage_records.h"
 #include "core/wire/feature.h"
 
@@ -400,8 +401,15 @@ static void propose_roll_call_removals(struct hm_node *node)
 {
     HM_AUTO_FREE struct hm_node_ref *gone = nullptr;
     size_t count = hm_roll_call_gone(&node->member_removal->roll_call, node->now, &gone);
-    for (size_t done = 0; done < count; done += BATCH_MAX) {
-        hm_member_removal_propose(node, gone + done, (uint32_t)hm_min(count - done, BATCH_MAX));
+    if (count == 0) {
+        return;
+    }
+    /* The hosts that the brake must hold come last, so the last request is the full request. */
+    hm_removal_brake_order(node->control.state, gone, count);
+    for (size_t done = 0; done < count;) {
+        uint32_t size = (uint32_t)((count - done - 1) % BATCH_MAX + 1);
+        hm_member_removal_propose(node, gone + done, size);
+        done += size;
     }
 }
 

@@ -5,6 +5,8 @@
  * (modules/roles/control/control_settings.c). The instances of the hosts that failed before the
  * threshold was reached are restored. Everything that the brake holds is stored in records, so
  * snapshots include it. */
+#include "core/state/membership/removal_brake.h"
+
 #include "core/base/search.h"
 #include "core/state/authorization/authorization.h"
 #include "core/state/authorization/name_list_rules.h"
@@ -69,7 +71,11 @@ void hm_state_set_recent_failures(struct hm_state *state,
 
 void hm_state_forget_recent_failure(struct hm_state *state, const struct hm_id *id)
 {
-    for (size_t i = state->recent_failures_count; i > 0; i--) {
+    /* Only expired entries are missing from the shares. Searching all entries for each host of a
+     * mass failure would take quadratic time. */
+    size_t count = hm_shares_has_failure(state, id) ? state->recent_failures_count
+                                                    : state->recent_failures_expired;
+    for (size_t i = count; i > 0; i--) {
         if (hm_id_equal(&state->recent_failures[i - 1].id, id)) {
             hm_shares_remove_failure(state, id);
             hm_bytes_free(state->recent_failures[i - 1].host);
@@ -117,11 +123,11 @@ bool hm_state_failed_host_config(const struct hm_state *state, const struct hm_n
 
 /* Decodes the committed config of a host. Returns false if the host has no services. */
 static bool read_services(const struct hm_state *state, const struct hm_id *id,
-                          struct hm_arena *arena, struct hm_host_state *out)
+                          struct hm_arena *arena, struct hm_host_state *out,
+                          struct hm_host_config *config)
 {
-    struct hm_host_config config;
     return hm_view_host(&state->view, id, arena, out) &&
-           hm_shares_read_config(out->config, arena, &config) && config.services_count;
+           hm_shares_read_config(out->config, arena, config) && config->services_count;
 }
 
 /* Returns true if the removal brake must hold a host that was just passed to note_recent_failure.
@@ -130,7 +136,9 @@ static bool must_hold(const struct hm_state *state, const struct hm_id *id)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_host_state host;
-    return hm_shares_has_lost_service(state, id) && read_services(state, id, &arena, &host);
+    struct hm_host_config config;
+    return hm_shares_has_lost_service(state, id) &&
+           read_services(state, id, &arena, &host, &config);
 }
 
 /* Records a failed host, unless it has no services. The caller sets the identity fields of
@@ -139,7 +147,8 @@ static void note_recent_failure(struct hm_state *state, const struct hm_id *id,
                                 struct hm_failed_host *host)
 {
     HM_LOCAL(hm_arena, arena);
-    if (read_services(state, id, &arena, &host->state)) {
+    struct hm_host_config config;
+    if (read_services(state, id, &arena, &host->state, &config)) {
         HM_LOCAL(hm_buf, bytes);
         host->claims = (struct hm_claim *)hm_claims_of(&state->claims, id, &host->claims_count);
         hm_message_encode(&bytes,
@@ -152,7 +161,7 @@ static void note_recent_failure(struct hm_state *state, const struct hm_id *id,
         push_recent_failure(state, &(struct hm_recent_failure){.id = *id,
                                                                .time_ms = state->time_ms,
                                                                .host = hm_buf_view(&bytes)});
-        hm_shares_add_failure(state, &state->recent_failures[state->recent_failures_count - 1]);
+        hm_shares_fail_host(state, id, &config);
     }
 }
 
@@ -162,6 +171,23 @@ static void note_member(struct hm_state *state, const struct hm_id *id)
     if (member) {
         note_recent_failure(state, id,
                             &(struct hm_failed_host){.name = member->name, .addr = member->addr});
+    }
+}
+
+void hm_removal_brake_order(const struct hm_state *state, struct hm_node_ref *gone, size_t count)
+{
+    if (state->recent_failures_count + count <= RECENT_FAILURES_MAX) {
+        return;
+    }
+    HM_AUTO_FREE bool *is_held = hm_alloc(count, sizeof *is_held);
+    hm_shares_predict_losses(state, gone, count, is_held);
+    size_t first_held = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!is_held[i]) {
+            struct hm_node_ref member = gone[i];
+            gone[i] = gone[first_held];
+            gone[first_held++] = member;
+        }
     }
 }
 

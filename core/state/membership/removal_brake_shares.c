@@ -100,9 +100,10 @@ static void remove_share_if_unused(struct hm_shares *shares, uint32_t slot)
     }
 }
 
-static bool is_lost(const struct share *share)
+/* `failing`: the part of `others` to count as lost. */
+static bool is_lost(const struct share *share, uint64_t failing)
 {
-    return 100 * share->lost > LOST_PERCENT * (share->lost + share->others);
+    return 100 * (share->lost + failing) > LOST_PERCENT * (share->lost + share->others);
 }
 
 static uint32_t weight_of(const struct hm_host_config *config)
@@ -231,6 +232,23 @@ void hm_shares_count_host(struct hm_state *state, const struct hm_id *id, bool i
     }
 }
 
+/* Adds the services of a config to `lost`. The result is valid until the failures change. */
+static const struct failure *add_failure(struct hm_shares *shares, const struct hm_id *id,
+                                         const struct hm_host_config *config)
+{
+    struct failure failure = {.id = *id,
+                              .weight = weight_of(config),
+                              .slots = hm_alloc(config->services_count, sizeof *failure.slots),
+                              .slot_count = config->services_count};
+    for (uint32_t i = 0; i < failure.slot_count; i++) {
+        failure.slots[i] = find_or_add_share(shares, &config->services[i].name);
+        shares->items[failure.slots[i]].lost += failure.weight;
+    }
+    hm_index_add(&shares->by_id, hm_hash_id(0, id), (uint32_t)shares->failure_count);
+    HM_APPEND(shares->failures, shares->failure_count) = failure;
+    return &shares->failures[shares->failure_count - 1];
+}
+
 void hm_shares_add_failure(struct hm_state *state, const struct hm_recent_failure *recent_failure)
 {
     HM_LOCAL(hm_arena, arena);
@@ -243,17 +261,24 @@ void hm_shares_add_failure(struct hm_state *state, const struct hm_recent_failur
     if (hm_shares_read_recent_failure(recent_failure, &arena, &host)) {
         (void)hm_shares_read_config(host.state.config, &arena, &config);
     }
-    struct failure failure = {.id = recent_failure->id,
-                              .weight = weight_of(&config),
-                              .slots = hm_alloc(config.services_count, sizeof *failure.slots),
-                              .slot_count = config.services_count};
-    for (uint32_t i = 0; i < failure.slot_count; i++) {
-        failure.slots[i] = find_or_add_share(shares, &config.services[i].name);
-        shares->items[failure.slots[i]].lost += failure.weight;
+    (void)add_failure(shares, &recent_failure->id, &config);
+    count_as_other(state, &recent_failure->id, false);
+}
+
+void hm_shares_fail_host(struct hm_state *state, const struct hm_id *id,
+                         const struct hm_host_config *config)
+{
+    const struct failure *failure = add_failure(state->shares, id, config);
+    HM_EACH(failure->slots, failure->slot_count, slot) {
+        struct share *share = &state->shares->items[*slot];
+        HM_ASSERT(share->others >= failure->weight);
+        share->others -= failure->weight;
     }
-    count_as_other(state, &failure.id, false);
-    hm_index_add(&shares->by_id, hm_hash_id(0, &failure.id), (uint32_t)shares->failure_count);
-    HM_APPEND(shares->failures, shares->failure_count) = failure;
+}
+
+bool hm_shares_has_failure(const struct hm_state *state, const struct hm_id *id)
+{
+    return find_failure(state->shares, id) != HM_INDEX_END;
 }
 
 void hm_shares_remove_failure(struct hm_state *state, const struct hm_id *id)
@@ -282,7 +307,35 @@ bool hm_shares_has_lost_service(const struct hm_state *state, const struct hm_id
     uint32_t at = find_failure(shares, id);
     const struct failure *failure = at == HM_INDEX_END ? NULL : &shares->failures[at];
     return failure &&
-           HM_FIND(failure->slots, failure->slot_count, slot, is_lost(&shares->items[*slot]));
+           HM_FIND(failure->slots, failure->slot_count, slot, is_lost(&shares->items[*slot], 0));
+}
+
+void hm_shares_predict_losses(const struct hm_state *state, const struct hm_node_ref *hosts,
+                              size_t count, bool *out)
+{
+    const struct hm_shares *shares = state->shares;
+    HM_LOCAL(hm_arena, arena);
+    HM_AUTO_FREE uint64_t *failing = hm_alloc(shares->count, sizeof *failing);
+    HM_AUTO_FREE size_t *ends = hm_alloc(count, sizeof *ends); /* of each host's part of `slots` */
+    HM_AUTO_FREE uint32_t *slots = nullptr;
+    size_t slot_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        hm_arena_clear(&arena);
+        struct hm_host_config config = hm_shares_read_host(state, &hosts[i].id, &arena);
+        uint32_t weight = hm_shares_has_failure(state, &hosts[i].id) ? 0 : weight_of(&config);
+        HM_EACH(config.services, config.services_count, service) {
+            uint32_t slot = find_share(shares, &service->name);
+            HM_ASSERT(slot != HM_INDEX_END); /* the host is one of its providers */
+            failing[slot] += weight;
+            HM_APPEND(slots, slot_count) = slot;
+        }
+        ends[i] = slot_count;
+    }
+    for (size_t i = 0, at = 0; i < count; i++) {
+        for (out[i] = false; at < ends[i]; at++) {
+            out[i] |= is_lost(&shares->items[slots[at]], failing[slots[at]]);
+        }
+    }
 }
 
 void hm_shares_free(struct hm_state *state)
