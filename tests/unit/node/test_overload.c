@@ -2,6 +2,8 @@
 #include "core/node/control/join_requests.h"
 #include "core/node/member/joining/joining.h"
 #include "core/node/member/known_members_internal.h"
+#include "core/node/runtime/outgoing_requests.h"
+#include "tests/publish_config.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 
@@ -172,4 +174,52 @@ TEST(test_the_response_to_an_earlier_attempt_ends_a_refresh)
                                .members_feed_position = host->feeds[HM_FEED_MEMBERS].cursor};
     assert_true(hm_view_refresh_on_digest(host, &digest));
     finish(&cluster);
+}
+
+static uint32_t count_submit_attempts(struct hm_node *host)
+{
+    for (size_t i = 0; i < host->calls.count; i++) {
+        const struct hm_call *call = hm_calls_at(&host->calls, i);
+        if (call->kind == HM_CALL_HOST) {
+            return call->attempt;
+        }
+    }
+    return 0;
+}
+
+static hm_ms await_submit_attempt(struct cluster *cluster, uint32_t attempt)
+{
+    for (hm_ms end = cluster->now + 10000; count_submit_attempts(cluster->nodes[HOST]) < attempt;) {
+        assert_true(cluster->now < end);
+        step(cluster);
+    }
+    return cluster->now;
+}
+
+/* Returns the time until a host in a cluster of this size repeats an unanswered submit. */
+static hm_ms time_first_retry(uint32_t member_count)
+{
+    struct cluster cluster = {0};
+    struct hm_service api = {.name = hm_name_of("api"), .port = 80, .weight = 100};
+    start_seven(&cluster);
+    run_for(&cluster, 3000);
+    struct hm_node *host = cluster.nodes[HOST];
+    ((struct hm_view *)host->view)->total = member_count;
+    for (size_t control = 0; control < DNS; control++) {
+        cluster.broken_links[HOST][control] = true;
+    }
+    hm_module_publish_config(&host->modules[0],
+                             &(struct hm_host_config){.services = &api, .services_count = 1});
+    drain(&cluster, HOST);
+    hm_ms sent_at = await_submit_attempt(&cluster, 1);
+    hm_ms waited_ms = await_submit_attempt(&cluster, 2) - sent_at;
+    finish(&cluster);
+    return waited_ms;
+}
+
+TEST(test_the_first_retry_of_a_submit_waits_longer_in_a_large_cluster)
+{
+    assert_in_range(time_first_retry(SEVEN), HM_RETRY_STEP_MS - 1, HM_RETRY_STEP_MS + 1);
+    /* 0.3 ms for each member, and the random addition of hm_peers_spread_retry. */
+    assert_in_range(time_first_retry(10000), 3000 - 1, 4000);
 }
