@@ -7,8 +7,8 @@ from demo import Failed
 from paths import BUILD
 
 PROGRAM = BUILD / "tests" / "sim" / "fleet"
-SCENARIOS = ["start", "costs", "steady", "snapshot", "listing", "revoke", "tags", "leader", "outage", "servers", "rack",
-             "third"]
+SCENARIOS = ["start", "costs", "steady", "snapshot", "listing", "revoke", "tags", "deploy", "leader", "outage", "servers",
+             "rack", "third"]
 FAULT_FOUND = 1  # the exit code; the figures say which fault
 
 

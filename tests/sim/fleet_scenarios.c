@@ -482,6 +482,45 @@ static void run_tags(void)
     run_for(WATCH_MS);
 }
 
+/* ---- a deployment on all hosts ---- */
+
+static uint16_t *deployed_versions; /* by instance */
+
+static void deploy_host(void *, uint64_t host, struct hm_bytes)
+{
+    for (uint64_t i = host * FLEET_SERVICES; i < (host + 1) * FLEET_SERVICES; i++) {
+        deployed_versions[i] = ++fleet.versions[i];
+    }
+    fleet_publish((uint32_t)host);
+}
+
+static bool is_deployment_served(void)
+{
+    return ALL_SERVERS(node, fleet_views_show(node, deployed_versions));
+}
+
+/* Every instance gets a new port within a second. Unlike a tag, a port changes every answer and
+ * every route. The times begin with the first change. */
+static void run_deploy(void)
+{
+    struct sim_world *world = &fleet.crowd.world;
+    uint64_t began = world->now;
+    deployed_versions = hm_alloc(fleet.instance_count, sizeof *deployed_versions);
+    fleet_set_load(true);
+    for (uint32_t host = 0; host < fleet.host_count; host++) {
+        if (fleet_is_healthy(fleet_host(host))) {
+            sim_after(world, sim_between(world, 0, 1000 * CROWD_MS - 1), deploy_host, nullptr,
+                      host);
+        }
+    }
+    run_for(1000);
+    report("served_s", "", 1 + run_until(is_deployment_served, "every server has the new ports"));
+    settle();
+    report("committed_s", "", seconds_since(began));
+    hm_free(deployed_versions);
+    run_for(WATCH_MS);
+}
+
 /* ---- failures of the control plane ---- */
 
 static uint64_t commit_at_failure;
@@ -705,6 +744,7 @@ const struct fleet_scenario fleet_scenarios[] = {
     {"listing", run_listing, 0, "the leader lists all members and instances"},
     {"revoke", run_revoke, 0, "a host is revoked"},
     {"tags", run_tags, 0, "every instance gains, changes and loses a tag"},
+    {"deploy", run_deploy, 0, "every instance changes its port within a second"},
     {"leader", run_leader, 1, "the leader loses power, and returns after 15 s"},
     {"outage", run_outage, 1, "the control plane loses power, and returns after 60 s"},
     {"servers", run_new_servers, 0, "a new DNS server and a new nginx node start"},

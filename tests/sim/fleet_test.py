@@ -34,6 +34,11 @@ class Fleet(unittest.TestCase):
         for figure in "dns_splices", "route_splices":
             self.assertGreater(results["steady"][figure], 5, figure)
 
+    def test_a_deployment_on_all_hosts_is_served(self):
+        code, results = simulate(40, "start", "deploy")
+        self.assertEqual(code, 0)
+        self.assertTrue(1 <= results["deploy"]["served_s"] <= 6, results["deploy"])
+
     def test_the_messages_of_servers_do_not_grow_with_the_cluster(self):
         small, large = (simulate(hosts, "start", "costs")[1]["costs"] for hosts in (40, 120))
         for figure in "idle_leader_ms", "small_messages", "small_leader_ms", "large_messages", "join_leader_ms":
