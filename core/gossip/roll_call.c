@@ -33,6 +33,8 @@ constexpr hm_ms LAST_PROBE_MS = 1200;
  * of that probe, because a substitute's finding may be as old as the mark. */
 constexpr hm_ms VOTE_MIN_MS = 300;
 constexpr hm_ms PROPOSAL_WAIT_MS = 4000; /* maximum wait of a decision for the other votes */
+/* A vote costs the leader almost 1 ms, so thousands of votes extend that wait. */
+constexpr uint64_t VOTE_WAIT_US = 1500;
 /* A proposal counts as lost when none of its members has been removed for this long. */
 constexpr hm_ms PROPOSAL_LOST_MS = 3000;
 constexpr hm_ms MARK_CHANGES_MS = 100; /* changed marks are collected for this long */
@@ -466,7 +468,7 @@ static hm_ms proposal_due(const struct hm_roll_call *roll)
     if (roll->decided_at == HM_NEVER || roll->undecided == 0) {
         return roll->decided_at;
     }
-    return roll->decided_at + PROPOSAL_WAIT_MS;
+    return roll->decided_at + hm_max(PROPOSAL_WAIT_MS, roll->list.missing * VOTE_WAIT_US / 1000);
 }
 
 hm_ms hm_roll_call_deadline(const struct hm_roll_call *roll)

@@ -99,9 +99,10 @@ void hm_roll_call_forget(struct hm_roll_call *roll, hm_ms now, const struct hm_i
 void hm_roll_call_tick(struct hm_roll_call *roll, hm_ms now);
 hm_ms hm_roll_call_deadline(const struct hm_roll_call *roll);
 
-/* When the votes have ended, or 4 s after the first decision, stores all decided members in `out`,
- * which the caller frees, and returns their number. Otherwise returns 0. Propose them together, so
- * that the removal brake sees one failure. A member that is not removed gets another vote. */
+/* When the votes have ended, or 4 s after the first decision (later if thousands of members are
+ * missing), stores all decided members in `out`, which the caller frees, and returns their number.
+ * Otherwise returns 0. Propose them together, so that the removal brake sees one failure. A member
+ * that is not removed gets another vote. */
 size_t hm_roll_call_gone(struct hm_roll_call *roll, hm_ms now, struct hm_node_ref **out);
 
 /* Fills the empty `out` with the marks that are due: all marks once a second, and changes within
