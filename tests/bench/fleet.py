@@ -246,7 +246,7 @@ def goals_table(results):
         add(scenario, "lapsed_marks", f"  {scenario}: hosts whose mark lapses before their removal", "", 0)
         add(scenario, "elections", f"  {scenario}: elections", "", 0)
         add(scenario, "removals", f"  {scenario}: healthy nodes removed", "", 0)
-        add(scenario, "turn_control_ms", f"  {scenario}: longest turn of a control node", "ms")
+        add(scenario, "turn_control_ms", f"  {scenario}: longest turn of a control node", "ms", TURN_GOAL_MS)
         add(scenario, "released_s", f"  {scenario}: all are out of DNS and nginx", "s")
     add("deploy", "served_s", "all hosts change within a second: all changes are served", "s", 6)
     add("deploy", "committed_s", "  deploy: all changes are committed", "s")
