@@ -13,7 +13,7 @@ from tidy_layers import (ABI, ADAPTERS, CORE, DNS, DNS_ADAPTER, DNS_BELOW, DNS_P
                          LINKED_COMMANDS, MODULE_FOLDER, NGINX_API, NGINX_HTTP, NODE, OUTPUT, PLUGIN_HOST, PROGRAMS)
 
 # Only what implements the installed headers, or what every node needs, may raise this limit. A command belongs in modules/.
-CORE_LINES_MAX = 110218
+CORE_LINES_MAX = 110338
 # Only what every DNS server needs may raise this limit. An optional feature belongs in modules/dns/.
 DNS_SERVER_LINES_MAX = 30790
 ADAPTER_README_LINES_MAX = 60
@@ -25,7 +25,7 @@ CALL_CHECKED_FOLDERS = ["core/node", *NGINX_API]
 
 # These folders have several engines, which do not include each other. Any engine may include the common headers.
 ENGINE_FOLDERS = ["core/gossip", "core/push"]
-ENGINE_COMMON = ["core/gossip/rings.h"]
+ENGINE_COMMON = ["core/gossip/rings.h", "core/gossip/mark_schedule.h"]
 
 # Banned calls: (name of the group, checked folders, exempt files, functions).
 PURE = CORE + ["core/name_registry"] + OUTPUT

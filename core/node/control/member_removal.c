@@ -11,6 +11,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization/authorization.h"
+#include "core/state/membership/removal_brake.h"
 #include "core/state/outages/outage_records.h"
 #include "core/wire/feature.h"
 
@@ -414,8 +415,15 @@ static void propose_roll_call_removals(struct hm_node *node)
 {
     HM_AUTO_FREE struct hm_node_ref *gone = nullptr;
     size_t count = hm_roll_call_gone(&node->member_removal->roll_call, node->now, &gone);
-    for (size_t done = 0; done < count; done += BATCH_MAX) {
-        hm_member_removal_propose(node, gone + done, (uint32_t)hm_min(count - done, BATCH_MAX));
+    if (count == 0) {
+        return;
+    }
+    /* The hosts that the brake must hold come last, so the last request is the full request. */
+    hm_removal_brake_order(node->control.state, gone, count);
+    for (size_t done = 0; done < count;) {
+        uint32_t size = (uint32_t)((count - done - 1) % BATCH_MAX + 1);
+        hm_member_removal_propose(node, gone + done, size);
+        done += size;
     }
 }
 
@@ -510,15 +518,13 @@ static void log_mark_list(struct hm_node *node, const char *event, const struct 
     }
 }
 
-static void send_marks(struct hm_node *node)
+static void send_marks(struct hm_node *node, const struct hm_failure_marks *marks)
 {
-    HM_LOCAL(hm_failure_marks, marks);
-    hm_failure_decision_marks(&node->member_removal->decision, node->now, &marks);
-    send_mark_list(node, marks.recovered, marks.recovered_count, false);
-    send_mark_list(node, marks.unresponsive, marks.unresponsive_count, true);
-    log_mark_list(node, "unresponsive mark ended", marks.recovered, marks.recovered_count);
-    log_mark_list(node, "unresponsive mark ended", marks.closed, marks.closed_count);
-    log_mark_list(node, "marked as unresponsive", marks.begun, marks.begun_count);
+    send_mark_list(node, marks->recovered, marks->recovered_count, false);
+    send_mark_list(node, marks->unresponsive, marks->unresponsive_count, true);
+    log_mark_list(node, "unresponsive mark ended", marks->recovered, marks->recovered_count);
+    log_mark_list(node, "unresponsive mark ended", marks->closed, marks->closed_count);
+    log_mark_list(node, "marked as unresponsive", marks->begun, marks->begun_count);
 }
 
 static void pump_roll_call(struct hm_node *node)
@@ -529,13 +535,10 @@ static void pump_roll_call(struct hm_node *node)
     if (!hm_roll_call_is_active(roll)) {
         return;
     }
-    HM_LOCAL(hm_roll_marks, marks);
+    HM_LOCAL(hm_failure_marks, marks);
     propose_roll_call_removals(node);
     hm_roll_call_marks(roll, node->now, &marks);
-    send_mark_list(node, marks.recovered, marks.recovered_count, false);
-    send_mark_list(node, marks.unresponsive, marks.unresponsive_count, true);
-    log_mark_list(node, "unresponsive mark ended", marks.recovered, marks.recovered_count);
-    log_mark_list(node, "marked as unresponsive", marks.begun, marks.begun_count);
+    send_marks(node, &marks);
     while (hm_io_queue_send_effects(node, &roll->outbox, &effect)) {
     }
 }
@@ -546,8 +549,10 @@ static void pump_failures(struct hm_node *node)
     if (hm_node_is_leader(node)) {
         pump_roll_call(node);
     }
+    HM_LOCAL(hm_failure_marks, marks);
     propose_removals(node);
-    send_marks(node);
+    hm_failure_decision_marks(&node->member_removal->decision, node->now, &marks);
+    send_marks(node, &marks);
     while (hm_io_queue_send_effects(node, &node->member_removal->decision.outbox, &effect)) {
     }
 }
