@@ -448,7 +448,12 @@ static void list_service(struct page_builder *builder, const struct hm_name *nam
         hm_instance_groups_start_service(builder->selection->groups, name);
     }
     hm_catalog_instances(catalog, name, survey_instance, builder);
-    hm_catalog_instances(catalog, name, list_instance, builder);
+    const struct hm_catalog_host *host = builder->selection->host;
+    if (host) {
+        hm_catalog_announced_instances(catalog, name, &host->name, list_instance, builder);
+    } else {
+        hm_catalog_instances(catalog, name, list_instance, builder);
+    }
     hm_site_settings_fini(&builder->settings);
 }
 

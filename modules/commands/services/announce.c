@@ -328,7 +328,7 @@ static bool is_declared_target(struct hm_invocation *invocation, const struct hm
  * hint. */
 static void hint_at_site(struct hm_invocation *invocation, struct hm_announce_listings *listings)
 {
-    if (hm_announce_listings_of_service(listings)->instances_count == 1 &&
+    if (hm_announce_listings_sample(listings)->instances_count == 1 &&
         !is_declared_target(invocation, &listings->service)) {
         puts("  to publish the service through nginx, declare a site: see `hivemind help "
              "declared-sites`");
@@ -403,9 +403,9 @@ static void warn_mixed(struct hm_announce_listings *listings, const struct hm_an
     const struct hm_instance_view own = {.vhosts = announce->vhosts,
                                          .vhosts_count = announce->vhosts_count};
     if (own.vhosts_count) {
-        const struct hm_instances_reply *all = hm_announce_listings_of_service(listings);
+        const struct hm_instances_reply *sample = hm_announce_listings_sample(listings);
         const struct hm_instance_view *other =
-            HM_FIND(all->instances, all->instances_count, one,
+            HM_FIND(sample->instances, sample->instances_count, one,
                     !hm_addr_equal(&one->addr, addr) && has_other_sites(&own, one));
         if (other) {
             hm_print_error(

@@ -17,6 +17,7 @@ struct hm_announce_listings {
     struct hm_name service;
     struct hm_cached_listing of_host;
     struct hm_cached_listing of_service;
+    struct hm_cached_listing sample;
     struct hm_arena arena;
 };
 
@@ -26,6 +27,9 @@ const struct hm_instances_reply *
 hm_announce_listings_of_host(struct hm_announce_listings *listings);
 const struct hm_instances_reply *
 hm_announce_listings_of_service(struct hm_announce_listings *listings);
+/* Like hm_announce_listings_of_service, but returns only the first hosts of a large service. Prefer
+ * this listing, because a deployment runs `announce` on every host of the service. */
+const struct hm_instances_reply *hm_announce_listings_sample(struct hm_announce_listings *listings);
 /* Returns the service's split, which is empty if there is none, or if it is unknown. */
 struct hm_split hm_announce_listings_split(struct hm_announce_listings *listings);
 void hm_announce_listings_fini(struct hm_announce_listings *listings);
