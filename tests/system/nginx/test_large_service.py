@@ -10,12 +10,17 @@ import pytest
 
 from cluster import DEADLINE_S, Cluster, free_ports, until
 from secure import run_ok
-from site_cluster import GeneratedProxy
+from site_cluster import CONFIG, GeneratedProxy
 
 pytestmark = [pytest.mark.plain, pytest.mark.sanitized_nginx, pytest.mark.needs("nginx_module")]
 
 SITE = "shop.example"
 HOSTS, INSTANCES_PER_HOST = 4, 66  # more than the 256 instances of a large service
+
+
+class ProxyWithBackends(GeneratedProxy):
+    """The same nginx also is every backend, and each listening socket takes a connection."""
+    config = CONFIG.replace("events { }", "events { worker_connections 1024; }")
 
 
 def request(proxy, cookie=""):
@@ -61,7 +66,7 @@ def keep_requesting(proxy, sessions):
 def test_requests_and_sessions_follow_the_changes_of_a_large_service(sbin_in_path):
     def change(port, host, state, command, *options):
         """Also checks the route, and all sessions whose instances remain. `state` is None if the instance is gone."""
-        run_ok(hosts[host], command, "shop", port, *options)
+        run_ok(hosts[host], command, "shop", port, *options, "--timeout", f"{DEADLINE_S}s")
         expected.pop(port, None)
         expected.update({port: (host, state)} if state else {})
         until(f"nginx has applied {command} on {host}", lambda: read_route(proxy) == expected)
@@ -83,10 +88,11 @@ def test_requests_and_sessions_follow_the_changes_of_a_large_service(sbin_in_pat
         for number, host_port in enumerate(host_ports):
             services = "".join(f"- {{name: shop, port: {port}, vhosts: [{SITE}], sticky: true, check: {{none: true}}}}\n" for port in ports[number::HOSTS])
             hosts[f"h{number}"] = cluster.add(f"h{number}", host_port, "host", f"join: ['127.0.0.1:{control_port}']\nservices:\n{services}").start()
-        with GeneratedProxy(cluster, "proxy", control_port) as proxy:
+        with ProxyWithBackends(cluster, "proxy", control_port) as proxy:
             listeners = "".join(f"listen 127.0.0.1:{port};\n" for port in (extra, *ports))
             proxy.reload_with({"conf.d/backends.conf": f"server {{ {listeners} return 200 $server_port; }}\n"})
             until("nginx has all instances", lambda: read_route(proxy) == expected and proxy.get(SITE).startswith("200"))
+            until("the hosts are ready", lambda: all(host.is_healthy() for host in hosts.values()))
             sessions = start_sessions(40)
 
             # The first host determines the rules of the route, so a change of that host causes a rebuild.
