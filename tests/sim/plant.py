@@ -2,6 +2,7 @@
 """plant.py TABLE SOURCE OUTPUT DEPFILE: copies SOURCE to OUTPUT and inserts its bugs from planted.txt. A row that
 does not match the source is an error. For a source of a module, modules/KIND/NAME/tests/planted.txt replaces TABLE."""
 
+import os
 import pathlib
 import re
 import sys
@@ -42,7 +43,8 @@ def main():
             if count != 1:
                 sys.exit(f"{table}:{line}: {file} has this code {count} times, not once; adapt the row "
                          f"to what stands there now:\n{code}")
-    out.write_text(f'#include "tests/sim/plant.h"\n#line 1 "{source}"\n{text}')
+    # With a relative path, the output is the same in every clone, and the compiler cache has its object.
+    out.write_text(f'#include "tests/sim/plant.h"\n#line 1 "{os.path.relpath(source)}"\n{text}')
     depfile.write_text(f"{out}: {table} {source}\n")
 
 
