@@ -3,6 +3,7 @@
 release. A file that cannot be imported is a batch too, which fails when it runs."""
 
 import collections
+import fcntl
 import json
 import pathlib
 import sys
@@ -36,7 +37,10 @@ class BatchCollector:
 
 def main(output, *arguments):
     collector = BatchCollector()
-    status = pytest.main(["--collect-only", "-qq", "--continue-on-collection-errors", *arguments], plugins=[collector])
+    # The first collection rewrites and caches the assertions of all files. Concurrent collections would repeat that work.
+    with open(__file__, "rb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        status = pytest.main(["--collect-only", "-qq", "--continue-on-collection-errors", *arguments], plugins=[collector])
     if status not in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED, pytest.ExitCode.NO_TESTS_COLLECTED):
         sys.exit(status)
     pathlib.Path(output).write_text(json.dumps(collector.batches), encoding="utf-8")

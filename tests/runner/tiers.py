@@ -16,6 +16,9 @@ TIMEOUT_FACTOR = 8  # a test program shares the cores with compilers and system 
 # ASan keeps freed memory and the frames of returned functions, to find a later use. With its default sizes, most of these
 # pages are touched only once, and the page faults and cache misses take a third of a test's CPU time.
 ASAN_ENVIRONMENT = {"ASAN_OPTIONS": "quarantine_size_mb=16:max_uar_stack_size_log=17"}
+# xz takes half of the time of packaging. The full tier keeps the compression of a release.
+FAST_PACKAGING = {"DPKG_DEB_COMPRESSOR_TYPE": "gzip", "DPKG_DEB_COMPRESSOR_LEVEL": "1"}
+PACKAGE_PREFIX = {"HIVEMIND_PREFIX": "/usr"}  # with another prefix, packaging would configure the plain build again
 FULL_FUZZ_S = 5
 SOAK_FUZZ_S = 300
 SOAK_MODEL_MINUTES = 30
@@ -57,7 +60,8 @@ def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, label=None,
     collections for one build need different labels. `nginx_build` replaces `build` for nginx and its modules."""
     label = label or build
     listing = pathlib.Path(build, f"python-batches-{label}.json")
-    environment = {"HIVEMIND_BUILD": build}
+    # Loading the plugins of other packages is slow, and no test needs them.
+    environment = {"HIVEMIND_BUILD": build, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     if nginx_build:
         environment["HIVEMIND_NGINX_BUILD"] = nginx_build
     if build == SANITIZED:
@@ -67,9 +71,7 @@ def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, label=None,
 
     def list_batches():
         return [Check(f"{label} {batch['name']}", [*PYTEST, "-m", markers, *batch["tests"]],
-                      Load.EXCLUSIVE if batch["is_exclusive"] else load,
-                      # Loading the plugins of other packages is slow, and no test needs them.
-                      environment={**environment, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
+                      Load.EXCLUSIVE if batch["is_exclusive"] else load, environment=environment,
                       after=(TEST_MACHINES, PREVIOUS_RELEASE) if batch["needs_preparation"] else ())
                 for batch in json.loads(listing.read_text(encoding="utf-8"))]
 
@@ -89,10 +91,10 @@ def collect_sanitized_nginx_tests(markers):
 def list_builds(kind, list_plain_checks, list_nginx_tests, list_sanitized_checks):
     """Returns the steps that the system tests need. `kind` is the argument of `./build.sh build` for the plain build."""
     return [
-        prepare("build", f"./build.sh build {kind}", after=(QUICK_BUILD,), list_followers=list_plain_checks),
+        prepare("build", f"./build.sh build {kind}", after=(QUICK_BUILD,), environment=PACKAGE_PREFIX, list_followers=list_plain_checks),
         prepare(NGINX_BUILD, "./build.sh build san-nginx", list_followers=list_nginx_tests),
         prepare("build with sanitizers", "./build.sh build san", after=(NGINX_BUILD,), list_followers=list_sanitized_checks),
-        prepare("build packages", "./build.sh deb", after=("build", "build the tarball")),
+        prepare("build packages", "./build.sh deb", after=("build", "build the tarball"), environment={} if kind == "full" else FAST_PACKAGING),
         prepare(TEST_MACHINES, "tests/python.sh tests/system/machine.py prepare", load=Load.COMPUTE, after=("build",)),
     ]
 
@@ -145,7 +147,7 @@ def list_ci_checks():
     def list_quick_tests():
         return [collect_python_tests(PLAIN, "quick and not long", label="quick"), *list_programs(PLAIN, QUICK_SUITES)]
 
-    quick_checks = [TIDY, prepare(QUICK_BUILD, "./build.sh build quick", list_followers=list_quick_tests)]
+    quick_checks = [TIDY, prepare(QUICK_BUILD, "./build.sh build quick", environment=PACKAGE_PREFIX, list_followers=list_quick_tests)]
     return [*map(use_quick_programs, quick_checks), *list_integration_checks()]
 
 
