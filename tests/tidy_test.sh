@@ -8,8 +8,7 @@ trap 'rm -rf "$tree"' EXIT
 failed=0
 seen=" "
 
-clean() {
-    rm -rf "${tree:?}"/*
+write_clean_tree() {
     mkdir -p "$tree"/core/{base,wire,gossip,conf,node/runtime,node/member} "$tree"/tests/unit \
         "$tree"/dns_processor/{records,server}
     cp "$here/../.clang-format" "$tree/"
@@ -81,14 +80,14 @@ END
 
 broken() { "$here/tidy.sh" "$tree" | awk '$1 == "FAIL" {printf "%s ", $2}' || true; }
 
-# planted RULES FILE TEXT: appends TEXT to FILE, and checks that exactly RULES fail.
+# planted RULES FILE TEXT: appends TEXT to FILE, checks that exactly RULES fail, and restores FILE.
 planted() {
-    clean
-    mkdir -p "$(dirname "$tree/$2")"
-    printf '%b' "$3" >>"$tree/$2"
+    local found file=$tree/$2 size=
+    if [ -e "$file" ]; then size=$(wc -c <"$file"); else mkdir -p "${file%/*}"; fi
+    printf '%b' "$3" >>"$file"
     seen="$seen$1 "
-    local found
     found=$(broken)
+    if [ -n "$size" ]; then truncate --size="$size" "$file"; else rm "$file"; fi
     if [ "$found" != "$1 " ]; then
         echo "FAIL $1 with $2: rules broken: ${found:-none}"
         failed=1
@@ -97,7 +96,7 @@ planted() {
 
 call() { printf '\nint planted(void)\\n{\\n    return %s;\\n}\\n' "$1"; }
 
-clean
+write_clean_tree
 found=$(broken)
 if [ -n "$found" ]; then
     echo "FAIL the clean tree: rules broken: $found"
@@ -213,7 +212,6 @@ planted numbers core/base/low.h '#define HM_MODE 1\n'
 planted files core/base/long.c "$(printf 'int x;\\n%.0s' {1..901})"
 planted folders modules/roles/good/full/51.txt 'One file too many.\n'
 planted core-size core/large.txt "$(printf 'x\\n%.0s' {1..150000})"
-clean
 if ! "$here/tidy.sh" "$tree" | grep '^skip format'; then planted format core/base/format.c 'int  x ;\n'; fi
 planted shell run.sh 'if true; then\n'
 
