@@ -96,7 +96,7 @@ openssl           | openssl              | openssl
 nginx             | nginx                | nginx
 '
 
-prefix=${HIVEMIND_PREFIX:-/usr/local} # the tiers that build packages set the variable, so that build/ is configured only once
+prefix=${HIVEMIND_PREFIX:-/usr/local} # CI sets the prefix of the packages, so that build/ is configured only once
 nginx_source= # the source tree of nginx; empty: configure_plain looks for it; none: build no nginx module
 werror=${HIVEMIND_WERROR:-false} # true makes compiler warnings errors; the integration tests and CI set it
 ccache=${HIVEMIND_CCACHE-$(command -v ccache || true)} # the compiler cache; empty: none

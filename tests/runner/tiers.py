@@ -16,9 +16,8 @@ TIMEOUT_FACTOR = 8  # a test program shares the cores with compilers and system 
 # ASan keeps freed memory and the frames of returned functions, to find a later use. With its default sizes, most of these
 # pages are touched only once, and the page faults and cache misses take a third of a test's CPU time.
 ASAN_ENVIRONMENT = {"ASAN_OPTIONS": "quarantine_size_mb=16:max_uar_stack_size_log=17"}
-# xz takes half of the time of packaging. The full tier keeps the compression of a release.
-FAST_PACKAGING = {"DPKG_DEB_COMPRESSOR_TYPE": "gzip", "DPKG_DEB_COMPRESSOR_LEVEL": "1"}
-PACKAGE_PREFIX = {"HIVEMIND_PREFIX": "/usr"}  # with another prefix, packaging would configure the plain build again
+# Packaging spends most of its time in xz, and in configuring the plain build for another prefix. The full tier does both, as a release does.
+FAST_PACKAGING = {"HIVEMIND_PREFIX": "/usr", "DPKG_DEB_COMPRESSOR_TYPE": "gzip", "DPKG_DEB_COMPRESSOR_LEVEL": "1"}
 FULL_FUZZ_S = 5
 SOAK_FUZZ_S = 300
 SOAK_MODEL_MINUTES = 30
@@ -90,11 +89,12 @@ def collect_sanitized_nginx_tests(markers):
 
 def list_builds(kind, list_plain_checks, list_nginx_tests, list_sanitized_checks):
     """Returns the steps that the system tests need. `kind` is the argument of `./build.sh build` for the plain build."""
+    packaging = {} if kind == "full" else FAST_PACKAGING
     return [
-        prepare("build", f"./build.sh build {kind}", after=(QUICK_BUILD,), environment=PACKAGE_PREFIX, list_followers=list_plain_checks),
+        prepare("build", f"./build.sh build {kind}", after=(QUICK_BUILD,), environment=packaging, list_followers=list_plain_checks),
         prepare(NGINX_BUILD, "./build.sh build san-nginx", list_followers=list_nginx_tests),
         prepare("build with sanitizers", "./build.sh build san", after=(NGINX_BUILD,), list_followers=list_sanitized_checks),
-        prepare("build packages", "./build.sh deb", after=("build", "build the tarball"), environment={} if kind == "full" else FAST_PACKAGING),
+        prepare("build packages", "./build.sh deb", after=("build", "build the tarball"), environment=packaging),
         prepare(TEST_MACHINES, "tests/python.sh tests/system/machine.py prepare", load=Load.COMPUTE, after=("build",)),
     ]
 
@@ -147,7 +147,7 @@ def list_ci_checks():
     def list_quick_tests():
         return [collect_python_tests(PLAIN, "quick and not long", label="quick"), *list_programs(PLAIN, QUICK_SUITES)]
 
-    quick_checks = [TIDY, prepare(QUICK_BUILD, "./build.sh build quick", environment=PACKAGE_PREFIX, list_followers=list_quick_tests)]
+    quick_checks = [TIDY, prepare(QUICK_BUILD, "./build.sh build quick", environment=FAST_PACKAGING, list_followers=list_quick_tests)]
     return [*map(use_quick_programs, quick_checks), *list_integration_checks()]
 
 
