@@ -647,7 +647,7 @@ do_compare() {
 
 do_tidy() {
     need $checking
-    exec tests/tidy.sh
+    HIVEMIND_CCACHE=$ccache exec tests/tidy.sh
 }
 
 do_lint() {
@@ -658,7 +658,7 @@ do_lint() {
     compile build product # and the generated headers
     local root=$PWD
     cd "$caller_directory"
-    exec "$root/tests/python.sh" "$root/tests/lint/lint.py" "$@"
+    HIVEMIND_CCACHE=$ccache exec "$root/tests/python.sh" "$root/tests/lint/lint.py" "$@"
 }
 
 do_docs() {

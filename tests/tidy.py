@@ -4,6 +4,7 @@ import collections
 import concurrent.futures
 import fnmatch
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -11,6 +12,9 @@ import sys
 
 from tidy_layers import (ABI, ADAPTERS, CORE, DNS, DNS_ADAPTER, DNS_BELOW, DNS_PLUGIN_LIST, DNS_PLUGIN_ROWS, LAYERS, LIB,
                          LINKED_COMMANDS, MODULE_FOLDER, NGINX_API, NGINX_HTTP, NODE, OUTPUT, PLUGIN_HOST, PROGRAMS)
+
+sys.path.append(str(pathlib.Path(__file__).resolve().with_name("lint")))
+from verdict_cache import VerdictCache  # noqa: E402
 
 # Only what implements the installed headers, or what every node needs, may raise this limit. A command belongs in modules/.
 CORE_LINES_MAX = 110200
@@ -132,6 +136,7 @@ README_OPTIONAL_HEADINGS = ["Commands", "Metrics"]
 FUNCTION_LINES_MAX = 100  # aim at 70
 FILE_LINES_MAX = 900      # aim at 400
 FOLDER_FILES_MAX = 50     # in the product, without subfolders
+FORMATTED_FILES_PER_COMMAND = 64  # the start of clang-format takes longer than the check of a typical file
 UNFINISHED = re.compile(r"\b(TO" r"DO|FIX" r"ME|XX" r"X)\b")
 BRITISH_SPELLING = re.compile(r"(?<!<linux/)neighbo" r"ur", re.I)  # except in the name of a kernel header
 PRIVATE_PATH = re.compile(r"(?<![\w.$}~/-])/(work|home)/\w")
@@ -725,11 +730,21 @@ def formatting(tree):
     version = subprocess.run([tool, "--version"], capture_output=True, text=True, check=False).stdout
     if "version 22." not in version:
         raise Skipped("the sources follow clang-format 22; other versions format them differently")
-    batches = [tree.c[i:i + 16] for i in range(0, len(tree.c), 16)]
+    cache = VerdictCache("clang-format", pathlib.Path(tree.root))
+    command = [tool, "--dry-run", "-Werror", "-style=file"]
+    settings = repr([version, command[1:], [item for item in tree.text.items() if "clang-format" in item[0]]])
+
+    def check_batch(paths):
+        lines = run(tree, command + paths)
+        if not lines:
+            for path in paths:
+                cache.record_pass(path, settings)
+        return lines
+
+    changed = [path for path in tree.c if not cache.has_passed(path, settings)]
+    batches = [changed[i:i + FORMATTED_FILES_PER_COMMAND] for i in range(0, len(changed), FORMATTED_FILES_PER_COMMAND)]
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        found = pool.map(lambda b: run(tree, [tool, "--dry-run", "-Werror", "-style=file", *b]),
-                         batches)
-        lines = [line for lines in found for line in lines
+        lines = [line for lines in pool.map(check_batch, batches) for line in lines
                  if re.match(r"[^\s:]+:\d+:\d+: ", line) or line.endswith(" failed")]
     counts = collections.Counter(line.split(":")[0] for line in lines)
     return [f"{path}: {n} places; run {os.path.basename(tool)} -i" for path, n in sorted(counts.items())]

@@ -1,5 +1,6 @@
 """The linters of CI: each linter finds a planted fault in a new file, and only an added file counts as new."""
 
+import os
 import pathlib
 import subprocess
 import sys
@@ -45,6 +46,25 @@ def test_each_linter_finds_its_fault():
     assert result.returncode == 1
     for name, (_, word) in FAULTS.items():
         assert any(word in report[:300] for report in result.stdout.split(name)[1:]), f"{name}:\n{result.stdout}"
+
+
+@pytest.mark.needs("clang-tidy-22")
+@pytest.mark.skipif(not os.environ.get("HIVEMIND_CCACHE"), reason="needs a tier that uses ccache")
+def test_a_changed_header_invalidates_the_cached_verdict(tmp_path):
+    environment = {**os.environ, "CCACHE_DIR": str(tmp_path)}
+    with tempfile.TemporaryDirectory(dir=ROOT / "build") as directory:
+        header, source, other = (pathlib.Path(directory, name) for name in ("number.h", "halve.c", "other.c"))
+        header.write_text("typedef double number;\n")
+        source.write_text('#include "number.h"\n' + FAULTY_C.replace("int n", "number n"))
+        other.write_text("int other;\n")
+        command = [ROOT / "tests/python.sh", ROOT / "tests/lint/lint.py", source, other]
+        first = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+        if first.returncode == 77:
+            pytest.skip(first.stdout)
+        assert first.returncode == 0 and len(list(tmp_path.glob("hivemind/clang-tidy/*"))) == 2, first
+        header.write_text("typedef int number;\n")
+        for _ in range(2):  # a failure is not cached
+            assert "bugprone-integer-division" in subprocess.run(command, env=environment, capture_output=True, text=True, check=False).stdout
 
 
 @pytest.mark.needs("pyflakes3")
