@@ -96,7 +96,7 @@ openssl           | openssl              | openssl
 nginx             | nginx                | nginx
 '
 
-prefix=/usr/local
+prefix=${HIVEMIND_PREFIX:-/usr/local} # CI sets the prefix of the packages, so that build/ is configured only once
 nginx_source= # the source tree of nginx; empty: configure_plain looks for it; none: build no nginx module
 werror=${HIVEMIND_WERROR:-false} # true makes compiler warnings errors; the integration tests and CI set it
 ccache=${HIVEMIND_CCACHE-$(command -v ccache || true)} # the compiler cache; empty: none
@@ -647,7 +647,7 @@ do_compare() {
 
 do_tidy() {
     need $checking
-    exec tests/tidy.sh
+    HIVEMIND_CCACHE=$ccache exec tests/tidy.sh
 }
 
 do_lint() {
@@ -658,7 +658,7 @@ do_lint() {
     compile build product # and the generated headers
     local root=$PWD
     cd "$caller_directory"
-    exec "$root/tests/python.sh" "$root/tests/lint/lint.py" "$@"
+    HIVEMIND_CCACHE=$ccache exec "$root/tests/python.sh" "$root/tests/lint/lint.py" "$@"
 }
 
 do_docs() {
