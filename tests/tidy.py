@@ -13,7 +13,7 @@ from tidy_layers import (ABI, ADAPTERS, CORE, DNS, DNS_ADAPTER, DNS_BELOW, DNS_P
                          LINKED_COMMANDS, MODULE_FOLDER, NGINX_API, NGINX_HTTP, NODE, OUTPUT, PLUGIN_HOST, PROGRAMS)
 
 # Only what implements the installed headers, or what every node needs, may raise this limit. A command belongs in modules/.
-CORE_LINES_MAX = 110200
+CORE_LINES_MAX = 110230
 # Only what every DNS server needs may raise this limit. An optional feature belongs in modules/dns/.
 DNS_SERVER_LINES_MAX = 30780
 ADAPTER_README_LINES_MAX = 60

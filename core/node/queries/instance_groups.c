@@ -13,9 +13,10 @@ struct kind_key {
     uint16_t required_traits;
     uint8_t health;
     bool is_passing;
+    uint8_t remark_hash[sizeof(uint64_t)];
 };
 
-static_assert(sizeof(struct kind_key) == 14, "keys are compared as bytes, so they have no padding");
+static_assert(sizeof(struct kind_key) == 22, "keys are compared as bytes, so they have no padding");
 
 struct hm_instance_kind {
     struct kind_key key;
@@ -110,7 +111,7 @@ static struct hm_instance_kind *find_or_add_kind(struct hm_instance_groups *grou
 
 bool hm_instance_groups_omit(struct hm_instance_groups *groups,
                              const struct hm_catalog_instance *instance,
-                             const struct hm_split *split, bool is_passing)
+                             const struct hm_split *split, bool is_passing, uint64_t remark_hash)
 {
     const struct hm_service *service = instance->service;
     const struct hm_instance_facts facts = hm_catalog_facts_of(instance->host, service);
@@ -118,6 +119,7 @@ bool hm_instance_groups_omit(struct hm_instance_groups *groups,
                                (uint16_t)hm_tags_required_traits(facts.tags, facts.tag_count),
                            .health = service->health,
                            .is_passing = is_passing};
+    memcpy(key.remark_hash, &remark_hash, sizeof remark_hash);
     hm_instance_set_add(&key.set, &facts, split);
     if (!is_detailed(groups, instance, &key)) {
         struct hm_instance_kind *kind = find_or_add_kind(groups, &key, service);

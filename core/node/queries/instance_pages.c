@@ -7,7 +7,9 @@
 #include "core/node/queries/listing_queue.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/service/refusing_port.h"
+#include "core/service/service_summaries.h"
 #include "core/service/site_settings.h"
+#include "core/service/tags/internal_tags.h"
 #include "core/service/traffic_split.h"
 #include "core/state/sites/declared_sites.h"
 
@@ -16,8 +18,8 @@
 
 #define FURTHER_ADDRESSES_MAX 31u
 #define ENTRY_BYTES           160u /* encoded size of an entry without its lists and its reason */
-#define IMPLIED_SITES_MAX 8u /* in one entry, so that the entries of a host fit into a message */
-#define ADDRESS_BYTES     20u
+#define IMPLIED_SITES_MAX     8u /* in one entry, so that the entries of a host fit into a message */
+#define ADDRESS_BYTES         20u
 
 struct page_builder {
     const struct hm_node *node;
@@ -131,41 +133,48 @@ static void put_shares(const struct hm_split *split, const struct hm_service *se
     }
 }
 
-/* Returns why an instance is not served, or what is unusual about it. For a lite client, the
- * text includes the node that holds the lease. */
-static struct hm_bytes reason_of(struct page_builder *builder,
-                                 const struct hm_catalog_instance *instance, bool is_served)
+/* Writes to the empty `text` why an instance is not served, or what is unusual about it. For a lite
+ * client, the text includes the node that holds the lease. */
+static void put_reason(const struct page_builder *builder,
+                       const struct hm_catalog_instance *instance, bool is_served,
+                       struct hm_buf *text)
 {
     const struct hm_id *lease_holder = &instance->host->lease_holder;
-    HM_LOCAL(hm_buf, text);
     if (*instance->reason) {
-        hm_buf_append_text(&text, instance->reason);
+        hm_buf_append_text(text, instance->reason);
     } else if (hm_service_refuses(instance->service)) {
-        hm_buf_append_text(&text, "nothing listens on its port, which refuses connections");
+        hm_buf_append_text(text, "nothing listens on its port, which refuses connections");
     }
     if (is_served && !instance->healthy) {
         bool is_majority = instance->unresponsive && builder->tally.healthy > 0;
-        hm_buf_append_text(&text, is_majority ? ", but most instances are unresponsive"
-                                              : ", but no other instance is healthy");
+        hm_buf_append_text(text, is_majority ? ", but most instances are unresponsive"
+                                             : ", but no other instance is healthy");
     }
     if (!hm_id_is_none(lease_holder)) {
         const struct hm_member *member =
             hm_members_find(&builder->node->view->members, lease_holder);
-        hm_buf_printf(&text, "%slease held by %s", text.size ? ", " : "",
+        hm_buf_printf(text, "%slease held by %s", text->size ? ", " : "",
                       member ? member->name.text : "no node at the moment");
     }
     if (hm_tags_have_backup(instance->service->tags, instance->service->tags_count)) {
-        hm_buf_printf(&text, "%sbackup", text.size ? ", " : "");
+        hm_buf_printf(text, "%sbackup", text->size ? ", " : "");
     }
-    put_shares(&builder->split, instance->service, &text);
-    put_waiting(builder->node, instance->service, &text);
+    put_shares(&builder->split, instance->service, text);
+    put_waiting(builder->node, instance->service, text);
     HM_LOCAL(hm_site_settings, own);
     hm_site_settings_merge_service(&own, NULL, instance->service);
     const char *conflict = hm_site_settings_find_extra(&builder->settings, &own);
     if (conflict) {
-        hm_buf_printf(&text, "%sconflicting settings: '%s' of another instance applies",
-                      text.size ? ", " : "", conflict);
+        hm_buf_printf(text, "%sconflicting settings: '%s' of another instance applies",
+                      text->size ? ", " : "", conflict);
     }
+}
+
+static struct hm_bytes reason_of(struct page_builder *builder,
+                                 const struct hm_catalog_instance *instance, bool is_served)
+{
+    HM_LOCAL(hm_buf, text);
+    put_reason(builder, instance, is_served, &text);
     return text.size ? hm_node_format_text(&builder->page->arena, "%s", hm_buf_text(&text))
                      : hm_bytes_of_text("");
 }
@@ -400,12 +409,26 @@ static void add_address(struct page_builder *builder, const struct hm_catalog_in
     builder->bytes += ADDRESS_BYTES;
 }
 
+/* Hashes the texts that the web UI shows beside an instance that receives traffic. */
+static uint64_t hash_remark(const struct page_builder *builder,
+                            const struct hm_catalog_instance *instance)
+{
+    HM_LOCAL(hm_buf, text);
+    put_reason(builder, instance, true, &text);
+    hm_tags_describe_block(instance->service->tags, instance->service->tags_count, &text);
+    return text.size ? hm_hash(0, hm_buf_view(&text)) : 0;
+}
+
 static bool omit_if_similar(struct page_builder *builder,
                             const struct hm_catalog_instance *instance)
 {
     struct hm_instance_groups *groups = builder->selection->groups;
-    return groups && hm_instance_groups_omit(groups, instance, &builder->split,
-                                             is_passing(builder, instance));
+    if (!groups) {
+        return false;
+    }
+    const bool compares_remarks = groups->query->detail == HM_SUMMARY_DETAIL_UNUSUAL;
+    return hm_instance_groups_omit(groups, instance, &builder->split, is_passing(builder, instance),
+                                   compares_remarks ? hash_remark(builder, instance) : 0);
 }
 
 static void list_instance(void *context, const struct hm_catalog_instance *instance)

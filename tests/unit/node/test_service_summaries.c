@@ -4,6 +4,7 @@
 #include "core/node/catalog/unwell_services.h"
 #include "core/node/queries/summary_pages.h"
 #include "core/service/site_settings.h"
+#include "core/service/tags/files_tag.h"
 #include "core/sites/service_pause.h"
 #include "core/wire/node_conditions.h"
 #include "modules/lib/problems/cluster_problems.h"
@@ -460,4 +461,23 @@ TEST(the_query_selects_the_services_and_the_details)
     HM_EACH(cases, HM_COUNT(cases), one) {
         assert_int_equal(count_examples(&fixture, one->query), one->count);
     }
+}
+
+TEST(every_remark_has_an_example_for_the_web_ui)
+{
+    static const char *const tags[] = {"v1", "v2", "v3", "v4"};
+    HM_LOCAL(fixture, fixture);
+    start_fixture(&fixture, 1);
+    for (uint16_t key = FIRST; key < HOSTS_END; key++) {
+        struct hm_service instance = {hm_name_of("shop"), 80, 1};
+        const char *tag = key == HOSTS_END - 1 ? HM_FILES_TAG : tags[key % HM_COUNT(tags)];
+        instance.tags = split_roles(&fixture.world, tag, &instance.tags_count);
+        publish_config(&fixture.world, key,
+                       &(struct hm_host_config){.services = &instance, .services_count = 1});
+    }
+    follow_events(&fixture);
+    struct hm_service_summaries_query query = {.scope = HM_SUMMARY_SCOPE_ALL};
+    assert_int_equal(count_examples(&fixture, query), 1);
+    query.detail = HM_SUMMARY_DETAIL_UNUSUAL;
+    assert_int_equal(count_examples(&fixture, query), 2);
 }
