@@ -50,10 +50,12 @@ async function readOlder() {
     redrawEvents();
 }
 
-/* Reads the recent events at first, and later the events that no stream delivers. Returns the newest index. */
+/* Reads the recent events at first, and later the events that no stream delivers. Returns the newest index.
+ * The recent events cost the node as much as all other lists together, so the other lists come first. */
 async function readNewEvents() {
     if (needsHistory) {
         listedIndex = nodeIndex;
+        await firstPicture.catch(() => {}); // `paced` reports the error
         await readEvents(Math.max(1, listedIndex - EVENTS_PAGE));
         needsHistory = false;
         readOlder().catch(() => {}); // the timeline is then shorter

@@ -41,7 +41,7 @@ function describeEvent({kind, host, summary = "", details = {}}, known) {
     if (/^(member_failed|member_stopped|member_left|lite_gone)$/.test(kind)) known.ports = new Map();
     if (details.records) {
         const told = details.records.map(record => RECORDS.get(record.scope)?.(record)).filter(Boolean);
-        const omitted = details.omitted_records ? `; ${details.omitted_records.toLocaleString("en")} more ${details.omitted_records === 1 ? "record" : "records"} not shown` : "";
+        const omitted = details.omitted_records ? `; ${formatCount(details.omitted_records)} more ${details.omitted_records === 1 ? "record" : "records"} not shown` : "";
         return told.length ? ["rest", told.join("; ") + omitted] : null;
     }
     const place = ` (${known.addr ? `address ${ipOf(known.addr)}; ` : ""}roles: ${known.roles.join(", ")})`;

@@ -8,6 +8,7 @@ const REQUEST_MS = 15000;
 const PAUSE_MAX_MS = 30000;   // after a slow response in a large cluster
 const READ_PAUSE_MS = 500;    // between two requests for the same list
 const DRAW_PAUSE_MS = 200;    // between two updates of the document
+const FIRST_LISTS_MS = 1000;  // the longest that the first picture waits for its lists
 const STREAM_RETRY_MS = 30000;
 const EVENTS_PAGE = 1000;     // the API gives 1,024 at most
 const EVENTS_MAX = 5000;      // the control plane keeps 4,096

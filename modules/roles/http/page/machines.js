@@ -60,7 +60,7 @@ function groupMembers() {
     if (groups.size <= GROUPS_MAX || cluster.members.length <= NAMED_MAX) return [...groups];
     const bySize = [...groups].sort((a, b) => b[1].length - a[1].length);
     const rest = bySize.slice(GROUPS_MAX - 1);
-    return [...bySize.slice(0, GROUPS_MAX - 1), [`${rest.length.toLocaleString("en")} other groups:`, rest.flatMap(([, members]) => members)]];
+    return [...bySize.slice(0, GROUPS_MAX - 1), [`${formatCount(rest.length)} other groups:`, rest.flatMap(([, members]) => members)]];
 }
 
 /* Returns a canvas with `columns` copies of a shape in a row. `radius` and `slotWidth` are in device pixels.
@@ -96,12 +96,14 @@ function drawRun(pen, {canvas, slotWidth, edgeOf}, {opacity, x, y, slot, length}
 }
 
 let drawn = {};
+let drawnWidth = 0; // the height follows from the drawing
 
 /* Draws the map only if something that it shows has changed. */
 function updateMap() {
     showFreshness("members", sources.members);
     grouping = Object.hasOwn(GROUPS, view.group) ? view.group : "role";
     $("groups").querySelector(`[value=${grouping}]`).checked = true;
+    if (!sources.members.updatedAt && !cluster.members.length) return;
     const {version, found} = sources.search.value;
     const signature = [asked, related, grouping, sources.members.isCurrent, asked.length ? [version, ...found.keys()] : "", sources.groups.value?.version].join();
     if (drawn.members !== cluster.members || drawn.signature !== signature) showMap();
@@ -110,7 +112,7 @@ function updateMap() {
 
 function showMap() {
     const canvas = $("map").firstElementChild;
-    const width = $("map").clientWidth;
+    const width = drawnWidth = $("map").clientWidth;
     const pen = canvas.getContext("2d");
     const style = getComputedStyle($("map"));
     const colour = key => style.getPropertyValue(`--${key}`).trim();
@@ -153,7 +155,7 @@ function showMap() {
     const runs = [];
     for (const block of plan.blocks) {
         pen.fillStyle = soft;
-        pen.fillText(`${block.label} ${named ? "" : block.members.length.toLocaleString("en")}`.trim(), block.x, block.y + 8, width);
+        pen.fillText(`${block.label} ${named ? "" : formatCount(block.members.length)}`.trim(), block.x, block.y + 8, width);
         block.members.forEach((member, i) => {
             const column = i % block.columns;
             const row = Math.floor(i / block.columns);
@@ -178,7 +180,7 @@ function showMap() {
     $("members-count").textContent = formatShare(listed, cluster.members);
     const names = {ok: "alive", rest: "stopped or restarting", doubt: "degraded", bad: "failed"};
     fill($("legend"), ["ok", "rest", "doubt", "bad"].map(state => ({state, n: cluster.members.filter(one => one.mark === state).length})).filter(one => one.n || one.state === "ok"),
-        one => one.state, () => make("li"), (row, one) => row.replaceChildren(mark(one.state), `${one.n.toLocaleString("en")} ${names[one.state]}`));
+        one => one.state, () => make("li"), (row, one) => row.replaceChildren(mark(one.state), `${formatCount(one.n)} ${names[one.state]}`));
     point(Math.min(active, cells.length - 1), false);
 }
 
@@ -242,5 +244,5 @@ $("map").addEventListener("keydown", event => {
         openTarget("member", cells[active].member.name);
     }
 });
-new ResizeObserver(() => showMap()).observe($("map"));
+new ResizeObserver(() => { if (drawn.members && $("map").clientWidth !== drawnWidth) showMap(); }).observe($("map"));
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => showMap());

@@ -24,11 +24,22 @@ function show() {
 
 const drawPauseMs = durationMs => Math.max(DRAW_PAUSE_MS, Math.min(POLL_MS, 10 * durationMs));
 const redrawEvents = paced(() => keepingFocus(showEvents), drawPauseMs);
-const redraw = paced(() => {
+/* The events, and a list that has missed the first picture, are drawn without a pause. */
+const draw = paced(() => {
     joinServices();
     joinMembers();
     show();
-}, drawPauseMs);
+}, durationMs => isOpening() || sources.events.isLoading ? 0 : drawPauseMs(durationMs));
+
+/* The first picture briefly waits for its lists, because each earlier picture would delay it and shift its sections. */
+const firstLists = Promise.withResolvers();
+const firstPicture = firstLists.promise.then(draw);
+setTimeout(firstLists.resolve, FIRST_LISTS_MS);
+
+function redraw() {
+    if (!isOpening()) firstLists.resolve();
+    return firstLists.promise.then(draw);
+}
 
 document.addEventListener("visibilitychange", () => {
     retryStream();

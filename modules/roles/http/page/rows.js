@@ -8,7 +8,7 @@ const countRows = list => FIRST_ROWS[list] + MORE_ROWS * view.more.filter(one =>
 function showMore(list, total) {
     const left = total - countRows(list);
     $(`${list}-more`).hidden = left <= 0;
-    $(`${list}-more`).textContent = left > MORE_ROWS ? `Show ${MORE_ROWS} more of ${left.toLocaleString("en")}` : `Show ${left} more`;
+    $(`${list}-more`).textContent = left > MORE_ROWS ? `Show ${MORE_ROWS} more of ${formatCount(left)}` : `Show ${left} more`;
 }
 
 const findRows = list => $({problems: "problems", events: "timeline"}[list] ?? `${list}-list`).children;

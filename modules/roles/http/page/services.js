@@ -11,7 +11,7 @@ function makeInstanceRow({state, host, service, addr, reason, weight = 1}, kind)
 }
 
 const makeNoteRow = (...parts) => make("li", {}, make("span", {class: "why soft"}, ...parts));
-const makeOmittedRows = omitted => omitted > 0 ? [makeNoteRow(`and ${omitted.toLocaleString("en")} more`)] : [];
+const makeOmittedRows = omitted => omitted > 0 ? [makeNoteRow(`and ${formatCount(omitted)} more`)] : [];
 const makeLoadingRow = () => makeNoteRow("Loading the instances");
 
 /* Returns the states of the instances that are well. Those on a stopping host are out of service. */
@@ -68,7 +68,7 @@ function updateServiceRow(row, {name: service, state, isPaused, pause, stopping,
     summary.replaceChildren(mark(state, isPaused ? "paused" : stopping ? "stopping" : SERVICE_WORDS[state]),
         make("span", {class: "subject"}, make("span", {class: "name"}, name(service)), ...remarks.map(text => make("span", {class: "soft"}, name(text)))),
         make("span", {class: "dots"}, ...dots.map(dot => mark(dot))),
-        make("span", {class: `count ${state === "ok" ? "soft" : state}`}, total ? `${working.toLocaleString("en")} of ${total.toLocaleString("en")}` : "none"));
+        make("span", {class: `count ${state === "ok" ? "soft" : state}`}, total ? `${formatCount(working)} of ${formatCount(total)}` : "none"));
     list.replaceChildren(...details ? makeServiceDetails(details) : []);
 }
 

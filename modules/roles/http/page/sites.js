@@ -52,5 +52,5 @@ function showSites() {
     const list = sources.sites.value;
     list.sorted ??= sorted(list.sites, one => `${rank(stateOf(one.severity))} ${rank(stateOf(one.certificate?.severity ?? "ok"))} ${one.name}`);
     showTable("sites", list.sorted, {keyOf: one => one.name, textOf: siteText, makeCells: makeSiteCells, best: findNamedSite(list.sites),
-        note: list.omitted ? `, and ${list.omitted.toLocaleString("en")} not listed` : ""});
+        note: list.omitted ? `, and ${formatCount(list.omitted)} not listed` : ""});
 }

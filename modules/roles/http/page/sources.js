@@ -1,5 +1,5 @@
 /* The lists that the page loads: when each is read again, and whether it is current. No list waits for another list's response,
- * except that a role's list needs the members. */
+ * except that a role's list needs the members, and that the events briefly wait for the first picture. */
 
 /* The page keeps the node busy with one list for at most a twentieth of the time. In a small cluster, a slow response has waited
  * for a node that is down, and is no reason for a long pause. */
@@ -28,6 +28,8 @@ class Source {
         const isNodeSilent = this !== sources.status && sources.status.isOutdated;
         return Boolean(this.updatedAt && (this.error || isNodeSilent || isLate || Date.now() - this.updatedAt > AGE_MAX_MS));
     }
+
+    get isLoading() { return !this.updatedAt && !this.error; }
 
     get isCurrent() { return this.updatedAt > 0 && !this.isOutdated; }
 
@@ -93,6 +95,9 @@ const sources = {
     site: new Source({load: readOpenSite, kinds: ANY_EVENT}),
     lookup: new Source({load: readLookup, kinds: ANY_EVENT, pauseMs: () => DRAW_PAUSE_MS}),
 };
+
+/* The first picture has these lists, or their errors. */
+const isOpening = () => !sources.status.error && [sources.summary, sources.services, sources.members].some(source => source.isLoading);
 
 /* The reader's requests for these lists wait for no long pause, but their repetitions do. */
 const refreshOpenDetails = paced(() => Promise.all([sources.instances, sources.machine, sources.search].map(source => source.read())), catalogPauseMs);

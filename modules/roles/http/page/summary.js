@@ -38,7 +38,7 @@ const addPause = problem => ["service_paused", "pause_overdue"].includes(problem
 
 function makeProblemDetails({detail, faults, omitted, pause}) {
     if (!faults) return [make("div", {class: "soft"}, prose(formatTimesIn(detail))), ...makePauseNotes(pause)];
-    return [...faults.map(({host, text}) => make("div", {class: "soft"}, link("member", host), prose(text))), makeRemark(omitted ? `and ${omitted.toLocaleString("en")} more` : "")];
+    return [...faults.map(({host, text}) => make("div", {class: "soft"}, link("member", host), prose(text))), makeRemark(omitted ? `and ${formatCount(omitted)} more` : "")];
 }
 
 const problemText = ({title, detail, faults = [], pause}) => joinWords([title, detail, ...faults.map(({host, text}) => host + text), ...describePause(pause)]);

@@ -2,7 +2,9 @@
 
 const shellWord = word => /^[\w=.:/@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
-const count = (n, one, many = one + "s") => `${n.toLocaleString("en")} ${n === 1 ? one : many}`;
+/* Separates the thousands of an integer. The first call of toLocaleString would delay the first picture, to load the locale. */
+const formatCount = n => String(n).replace(/\B(?=(\d{3})+$)/g, ",");
+const count = (n, one, many = one + "s") => `${formatCount(n)} ${n === 1 ? one : many}`;
 
 /* By text, with numbers in it as numbers: web-2 before web-10. Keys are made once, as there may be 10,000. */
 const sortKey = text => text.toLowerCase().replace(/\d+/g, digits => digits.padStart(9, "0"));
@@ -23,7 +25,7 @@ function ago(ms) {
 const formatTime = ms => `${new Date(ms).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 /* Gives the RFC 3339 times in a message of the node that format. */
 const formatTimesIn = text => text.replace(/(\d{4}-\d\d-\d\d)T(\d\d:\d\d:\d\d)(\.\d+)?Z/g, "$1 $2 UTC");
-const formatShare = (part, all) => part.length === all.length ? all.length.toLocaleString("en") : `${part.length.toLocaleString("en")} of ${all.length.toLocaleString("en")}`;
+const formatShare = (part, all) => part.length === all.length ? formatCount(all.length) : `${formatCount(part.length)} of ${formatCount(all.length)}`;
 const joinWords = words => words.join(" ").toLowerCase();
 
 const ipOf = addr => addr.replace(/:\d+$/, "").replace(/^\[|\]$/g, "");

@@ -88,7 +88,7 @@ function makeTrafficMark(row) {
 function makeVersion(service, version) {
     return make("li", {class: version.failing ? "failing" : ""},
         make("div", {class: "subject"}, makeTrafficMark(version), make("b", {}, name(version.tag)), make("span", {class: "soft"}, `share ${version.share}%`),
-            version.failing ? make("span", {class: "bad verdict"}, `${version.errors.toLocaleString("en")} of ${version.requests.toLocaleString("en")} failed`) : null),
+            version.failing ? make("span", {class: "bad verdict"}, `${formatCount(version.errors)} of ${formatCount(version.requests)} failed`) : null),
         ...makeFigures(version, service));
 }
 
@@ -102,7 +102,7 @@ function makeBackendRows({instances = [], omitted, note}) {
     const rows = instances.map(one => make("li", {class: "figures"},
         make("div", {class: "subject"}, makeTrafficMark(one), one.host ? link("member", one.host) : "removed", make("span", {class: "address soft"}, one.addr), name(one.versions.join(", "))),
         ...makeFigures(one)));
-    const remark = omitted ? `and ${omitted.toLocaleString("en")} more` : note;
+    const remark = omitted ? `and ${formatCount(omitted)} more` : note;
     return remark ? [...rows, make("li", {class: "soft"}, prose(remark))] : rows;
 }
 

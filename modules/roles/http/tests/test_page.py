@@ -410,6 +410,33 @@ def test_a_slow_request_delays_only_its_own_panel(node, browser):
     wait_for_text(browser, "facts", "blog")
 
 
+def company_with_slow_members(node):
+    company(node)
+    node.stalled["/members"] = threading.Event()
+
+
+@with_page(company_with_slow_members)
+def test_the_first_picture_comes_before_the_events_and_is_drawn_once(node, browser):
+    browser.until("$('services-list').children.length && $('timeline').children.length && sources.events.updatedAt")
+    starts = browser.run("performance.getEntriesByType('resource').map(one => [new URL(one.name).pathname, one.startTime])")
+    assert dict(reversed(starts))["/events"] >= 1000, "the first picture waits a second for the members"
+
+    browser.run("""{
+        const original = showMap;
+        window.resizeCount = 0;
+        showMap = () => {
+            resizeCount += !new Error().stack.includes("updateMap");
+            original();
+        };
+    }""")
+    node.stalled["/members"].set()
+    browser.until(READY)
+    browser.run("new Promise(resume => requestAnimationFrame(() => requestAnimationFrame(resume)))")
+    assert browser.run("resizeCount") == 0
+    browser.resize(800, 900)
+    browser.until("resizeCount > 0 && $('map').firstElementChild.width == $('map').clientWidth")
+
+
 @with_page(company_with_sites)
 def test_a_list_that_hangs_is_not_green(node, browser):
     browser.until(f"{READY} && !$('sites').hidden && {HAS_GREEN_ICON}")
