@@ -3,8 +3,13 @@
 The other members are phantoms (tests/system/phantoms.py) with 17 instances each, ten of which fail their health check.
 During all measurements except that of the idle alert unit, the leader commits 200 changes per second,
 so no response comes from a cache. Each time is the
-longest of three requests, and each listing is checked for completeness. The CPU time is that of the client and both nodes,
+longest of three requests, and each listing is checked for completeness. The CPU time is that of the command and the nodes,
 and is meaningful even on a busy machine.
+
+`doctor` tests the connection to three other members, and waits 1.5 s for a silent member such as a phantom. Its goal is for a cluster
+whose members respond, so the last part adds two control nodes and a host, which `doctor` then tests instead of phantoms.
+
+The web UI is open when a running browser has painted the headline, the services and the machines.
 """
 
 import argparse
@@ -23,9 +28,9 @@ import subprocess
 import time
 
 from browser import Browser
-from cluster import ENVIRONMENT, HIVEMIND, free_ports
+from cluster import ENVIRONMENT, HIVEMIND, free_ports, until
 from figures import TURN_GOAL_MS, Figures
-from phantoms import PhantomCluster
+from phantoms import LOAD_S, PhantomCluster
 from processes import process_cpu_seconds
 
 SERVICES = 17
@@ -49,10 +54,23 @@ def peak_mib(node):
     return int(re.search(r"VmHWM:\s+(\d+)", pathlib.Path(f"/proc/{node.process.pid}/status").read_text())[1]) / 1024
 
 
+def wait_until_idle(browser):
+    """A browser stays busy for seconds after its start, and starts a spare process after each page."""
+    def read_cpu_seconds():
+        return sum(process["cpuTime"] for process in browser.call_browser("SystemInfo.getProcessInfo")["processInfo"])
+
+    def is_idle():
+        before = read_cpu_seconds()
+        time.sleep(0.5)
+        return read_cpu_seconds() - before < 0.05
+
+    until("the browser is idle", is_idle)
+
+
 class Bench:
     def __init__(self, cluster, hosts):
         self.cluster, self.hosts, self.instances = cluster, hosts, hosts * SERVICES
-        self.figures = Figures("There is one control node, with `consul: yes`. The hosts are phantoms, which send nothing.")
+        self.figures = Figures("There is one control node, with `consul: yes`; the last part has three. The hosts are phantoms, which send nothing.")
         self.port, = free_ports(1)
         self.control = cluster.found("control, http", text=f"http: {{listen: '127.0.0.1:{self.port}', consul: yes}}\n")
         cluster.load(hosts, SERVICES, FAILING)
@@ -68,11 +86,12 @@ class Bench:
             return body
 
     def cpu_seconds(self):
-        return cpu_seconds(self.control) + cpu_seconds(self.host) + sum(os.times()[2:4])
+        return sum(map(cpu_seconds, self.cluster.nodes.values())) + sum(os.times()[2:4])
 
-    def measure(self, name, request, is_complete, goal=GOAL_S):
+    def measure(self, name, request, is_complete, goal=GOAL_S, prepare=lambda: None):
         seconds, cpu = [], []
         for _ in range(RUNS):
+            prepare()
             start, cpu_before = time.monotonic(), self.cpu_seconds()
             result = request()
             seconds.append(time.monotonic() - start)
@@ -89,8 +108,22 @@ class Bench:
                          lambda done: done.stdout.count("phantom-") == self.instances)
             self.measure(f"services --format json, {place}", lambda: node.cli("services", "--format", "json"),
                          lambda done: len(json.loads(done.stdout)) == self.instances)
-            self.measure(f"doctor, {place}", lambda: node.cli("doctor"),
-                         lambda done: f"{FAILING} of {self.hosts} instances unhealthy" in done.stdout, DOCTOR_GOAL_S)
+        self.time_doctor("doctor beside silent members", self.control, None)
+
+    def time_doctor(self, name, node, goal):
+        self.measure(name, lambda: node.cli("doctor"),
+                     lambda done: f"{FAILING} of {self.hosts} instances unhealthy" in done.stdout, goal)
+
+    def measure_doctor(self):
+        self.cluster.set_change_rate(0)
+        for name in "c2", "c3":
+            self.cluster.admit(name, "control")
+        until("there are three voters", lambda: self.control.cli("members", "--all").stdout.count("voter") == 3, LOAD_S)
+        host = self.cluster.admit("h2", "host")  # no phantom tells h1 of the new control nodes
+        self.cluster.set_change_rate(CHANGES_PER_SECOND)
+        self.control.facts()  # waits for the reload
+        self.time_doctor("doctor, control node", self.control, DOCTOR_GOAL_S)
+        self.time_doctor("doctor, host", host, DOCTOR_GOAL_S)
 
     def measure_paths(self):
         service_count = 1 + (SERVICES - 1) * -(-self.hosts // 20)
@@ -153,14 +186,22 @@ class Bench:
     def measure_page(self, screenshot):
         browser = Browser()
         try:
-            def open_page():
-                browser.open(f"http://127.0.0.1:{self.port}/")
-                return browser.until(f"$('services-list').innerText.includes('of {self.hosts:,}')")
+            def leave_page():
+                browser.open("about:blank")
+                wait_until_idle(browser)
+
+            def open_page(path, condition):
+                browser.navigate(f"http://127.0.0.1:{self.port}{path}")
+                browser.until(condition)
+                return browser.run("new Promise(resume => requestAnimationFrame(() => setTimeout(resume, 0, true)))")
 
             def read_metric(name):
                 return next(one["value"] for one in browser.call("Performance.getMetrics")["metrics"] if one["name"] == name)
 
-            self.measure("web UI opens", open_page, bool, PAGE_GOAL_S)
+            first_picture = f"""$('problems').textContent.includes('{FAILING} of {self.hosts} instances unhealthy')
+                && $('services-list').textContent.includes('of {self.hosts:,}') && $('members-count').textContent == '{self.hosts + 2:,}'"""
+            self.measure("browser opens an empty page", lambda: open_page("/livez", "true"), bool, None, leave_page)
+            self.measure("web UI opens", lambda: open_page("/", first_picture), bool, PAGE_GOAL_S, leave_page)
             browser.call("Performance.enable", timeDomain="threadTicks")
             browser.until("$('link').innerText == 'live' && events.size > 4000")
             browser.requests.clear()
@@ -223,7 +264,7 @@ class Bench:
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--hosts", type=int, default=10_000)
-    parser.add_argument("--only", help="run only this part")
+    parser.add_argument("--only", action="append", metavar="PART", help="run only this part; can be repeated")
     parser.add_argument("--alert-seconds", type=float, default=300, help="how long to measure the alert unit")
     parser.add_argument("--screenshot", metavar="FILE", help="save a picture of the web UI")
     parser.add_argument("--json", metavar="FILE")
@@ -234,9 +275,9 @@ def main():
         parts = {"no clients": bench.measure_idle_node, "commands": bench.measure_commands, "HTTP": bench.measure_paths,
                  "concurrent clients": bench.measure_concurrent_clients, "slow clients": bench.measure_slow_clients,
                  "blocking queries": bench.measure_watchers, "web UI": lambda: bench.measure_page(options.screenshot),
-                 "alerts": lambda: bench.measure_alert_unit(options.alert_seconds)}
+                 "alerts": lambda: bench.measure_alert_unit(options.alert_seconds), "doctor": bench.measure_doctor}
         for name, measure in parts.items():
-            if options.only in (None, name):
+            if not options.only or name in options.only:
                 bench.run_part(name, measure)
         bench.figures.add("peak memory of the control node", peak_mib(bench.control), "MiB", MEMORY_GOAL_MIB)
     print(bench.figures.table())

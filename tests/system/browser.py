@@ -79,10 +79,14 @@ class Browser:
             self.requests.append(report["request"]["url"])
 
     def call(self, method, **params):
+        return self.call_browser(method, self.session, **params)
+
+    def call_browser(self, method, session=None, **params):
+        """Without a session, the method is for the whole browser."""
         self.last_id += 1
         message = {"id": self.last_id, "method": method, "params": params}
-        if self.session:
-            message["sessionId"] = self.session
+        if session:
+            message["sessionId"] = session
         os.write(self.out, json.dumps(message).encode() + b"\0")
         end = time.monotonic() + DEADLINE_S
         while True:
@@ -98,14 +102,17 @@ class Browser:
         self.call("Emulation.setEmulatedMedia", features=[
             {"name": "prefers-color-scheme", "value": "dark" if dark else "light"}])
 
+    def navigate(self, url):
+        self.loaded = False
+        self.call("Page.navigate", url=url)
+        end = time.monotonic() + DEADLINE_S
+        while not self.loaded:
+            assert self.read(end - time.monotonic()), f"{url} does not load within {DEADLINE_S} s"
+
     def open(self, url):
         """Another page, and nothing of the one before."""
         for target in ("about:blank", url):
-            self.loaded = False
-            self.call("Page.navigate", url=target)
-            end = time.monotonic() + DEADLINE_S
-            while not self.loaded:
-                assert self.read(end - time.monotonic()), f"{target} does not load within {DEADLINE_S} s"
+            self.navigate(target)
             if target != url:
                 self.complaints.clear()
                 self.requests.clear()

@@ -50,8 +50,8 @@ static struct phantom make_phantom(uint32_t number)
     struct phantom phantom = {.number = number};
     snprintf((char *)phantom.public_key, sizeof phantom.public_key, NAME_PREFIX "%u", number);
     phantom.id = hm_key_id_of_public(phantom.public_key);
-    uint64_t hash = hm_hash_id(0, &phantom.id);
-    memcpy(phantom.id.bytes, &hash, 4); /* the random part of a node ID */
+    /* The random part of a node ID. Real nodes sort first, so a connectivity test prefers them. */
+    memset(phantom.id.bytes, UINT8_MAX, 4);
     return phantom;
 }
 
