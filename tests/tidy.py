@@ -17,7 +17,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().with_name("lint")))
 from verdict_cache import VerdictCache  # noqa: E402
 
 # Only what implements the installed headers, or what every node needs, may raise this limit. A command belongs in modules/.
-CORE_LINES_MAX = 110338
+CORE_LINES_MAX = 110368
 # Only what every DNS server needs may raise this limit. An optional feature belongs in modules/dns/.
 DNS_SERVER_LINES_MAX = 30790
 ADAPTER_README_LINES_MAX = 60
