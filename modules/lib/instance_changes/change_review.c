@@ -7,6 +7,7 @@
 #include "core/wire/route_requests.h"
 #include "core/wire/setting_review.h"
 #include "modules/lib/instance_changes/change_forecast.h"
+#include "modules/lib/instance_changes/instance_twins.h"
 #include "modules/lib/instance_changes/loss_text.h"
 #include "modules/lib/output/show.h"
 
@@ -19,6 +20,8 @@
 #define TRY_MS 50
 /* An instance whose new check has failed stays healthy until the check has failed three times. */
 #define FAILING_CHECK_TRIES 12
+/* The first page is short, because it usually has a twin of each instance. */
+static constexpr uint32_t FIRST_PAGE_ENTRIES = 256;
 
 /* A service whose instances on this host have changed. */
 struct affected_service {
@@ -657,7 +660,11 @@ static void accept_page(struct hm_change_effect *effect, const struct hm_message
         discard_losses(effect);
     } else if (effect->step == HM_EFFECT_STEP_SERVICES) {
         add_other_instances(effect, &page.instances_reply);
-        if (measurement->pager.is_done) {
+        struct hm_instances_page_query *filter = &measurement->filter;
+        filter->max_count = 0;
+        HM_FILTER(filter->services, filter->services_count, service,
+                  !hm_instances_have_twins(&effect->before, &service->name, &page.instances_reply));
+        if (measurement->pager.is_done || filter->services_count == 0) {
             finish_services(effect);
         }
     } else {
@@ -684,6 +691,7 @@ static void compare_listings(struct hm_change_effect *effect)
     HM_EACH(measurement->services, measurement->service_count, service) {
         filter->services[filter->services_count++].name = service->name;
     }
+    filter->max_count = FIRST_PAGE_ENTRIES;
     enter_step(effect, HM_EFFECT_STEP_SERVICES);
 }
 

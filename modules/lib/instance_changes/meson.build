@@ -3,6 +3,7 @@ instance_changes_lib = static_library('hm_instance_changes',
   'change_forecast.c',
   'change_review.c',
   'connection_wait.c',
+  'instance_twins.c',
   'loss_text.c',
   'split_protocols.c',
   dependencies: [output])

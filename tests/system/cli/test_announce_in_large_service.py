@@ -1,4 +1,4 @@
-"""A deployment runs `announce` on every host of a service, so the command must not download the whole service."""
+"""A deployment runs `announce`, `drain` or `withdraw` on every host of a service, so these commands must not download the whole service."""
 
 import concurrent.futures
 import select
@@ -41,7 +41,7 @@ def run_and_count_bytes(node, command, *arguments):
         return done, size.result()
 
 
-def test_announce_warns_of_another_virtual_host_without_listing_the_whole_service():
+def test_changes_are_reviewed_without_listing_the_whole_service():
     control_port, *host_ports = free_ports(1 + HOSTS)
     services = "".join(f"- {{name: web, port: {port}, vhosts: [ours.test], check: {{none: true}}}}\n" for port in PORTS)
     with Cluster() as cluster:
@@ -55,3 +55,16 @@ def test_announce_warns_of_another_virtual_host_without_listing_the_whole_servic
         done, size = run_and_count_bytes(node, "announce", "web", *free_ports(1), "--vhost", "theirs.test", "--check", "none")
         assert "web on h0 has a different virtual host, ours.test" in done.stderr
         assert size < listing_size / 2
+
+        # The first host has a twin of this instance, so the review ends with the first page.
+        (port,) = free_ports(1)
+        assert node.cli("withdraw", "web").returncode == 0
+        for host, own_port in (cluster.nodes["h0"], PORTS.stop), (node, port):
+            assert host.cli("announce", "web", own_port, "--vhost", "ours.test", "--check", "none").returncode == 0
+        done, size = run_and_count_bytes(node, "drain", "web")
+        assert size < listing_size / 2 and "ours.test" not in done.stderr, (size, listing_size, done)
+
+        # The only instance of a site has no twin, so its loss is still reported.
+        assert node.cli("withdraw", "web").returncode == 0
+        assert node.cli("announce", "web", port, "--vhost", "only.test", "--check", "none").returncode == 0
+        assert "only.test" in node.cli("withdraw", "web").stderr
