@@ -96,6 +96,9 @@ stream {
 REQUIRED_EVENTS = ["HTTP/1.1 successes", "HTTP/2.0 successes", "gRPC successes", "WebSocket echoes", "TCP responses", "UDP responses",
                    "login checks", "client aborts", "malformed requests", "backend outages", "reloads", "site apply", "https add",
                    "own marks", "forbidden bodies", "disk_full", "no_status_line"]
+# A busy machine sends fewer requests, so the traffic continues in further rounds until each of these events has occurred.
+EXTRA_ROUND_S = 20
+EXTRA_ROUNDS_MAX = 30
 ALERT = re.compile(r"\[(alert|emerg)\](?!.*exited on signal 9$)|exited with (fatal )?code [1-9]")
 
 
@@ -122,8 +125,17 @@ def configure_proxy(proxy):
     proxy.reload_with({"conf": main, "conf.d/own.conf": HTTP % proxy.values, "stream.conf": STREAM % proxy.values})
 
 
+async def run_actors(changes, proxy, dice, counts, seconds):
+    end_time = time.monotonic() + seconds
+    actors = [changes.interrupt_backends(dice.fork(), end_time)]
+    actors += [changes.repeat(dice.fork(), group, pause_s, end_time) for group, pause_s in changes.list_actors()]
+    for action, count in CLIENT_COUNTS.items():
+        actors += [Client(dice.fork(), proxy.values, counts).repeat(action, end_time) for _ in range(count)]
+    await asyncio.gather(*actors)
+
+
 async def generate_traffic(node, proxy, dice, seconds):
-    """Returns a Counter of events."""
+    """Returns a Counter of the events that the actors have seen."""
     asyncio.get_running_loop().set_default_executor(concurrent.futures.ThreadPoolExecutor(8))
     counts = collections.Counter()
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -136,18 +148,23 @@ async def generate_traffic(node, proxy, dice, seconds):
     await asyncio.gather(*(asyncio.to_thread(changes.announce, backend) for backend in backends))
     changes.run_command("announce", "app", proxy.values["inner"], "--force", "--vhost", f"app.{ZONE}")
 
-    end_time = time.monotonic() + seconds
-    actors = [changes.interrupt_backends(dice.fork(), end_time)]
-    actors += [changes.repeat(dice.fork(), group, pause_s, end_time) for group, pause_s in changes.list_actors()]
-    for action, count in CLIENT_COUNTS.items():
-        actors += [Client(dice.fork(), proxy.values, counts).repeat(action, end_time) for _ in range(count)]
-    await asyncio.gather(*actors)
+    await run_actors(changes, proxy, dice, counts, seconds)
+    for _ in range(EXTRA_ROUNDS_MAX):
+        if not find_missing_events(counts + count_requests(proxy.dir / "access")):
+            break
+        counts["extra rounds"] += 1
+        await run_actors(changes, proxy, dice, counts, EXTRA_ROUND_S)
     for backend in backends:
         backend.stop()
     return counts
 
 
-def count_requests(access_log, counts):
+def find_missing_events(counts):
+    return [event for event in REQUIRED_EVENTS if not counts[event]]
+
+
+def count_requests(access_log):
+    counts = collections.Counter()
     with access_log.open(errors="replace") as lines:
         for line in lines:
             counts["logged requests"] += 1
@@ -155,6 +172,7 @@ def count_requests(access_log, counts):
                 counts[reason[1]] += 1
             if success := re.match(r"(HTTP/1.1|HTTP/2.0) 200 (\w+)", line):
                 counts["gRPC successes" if success[2] == "orders" else f"{success[1]} successes"] += 1
+    return counts
 
 
 def check_traffic(default_seed, default_seconds):
@@ -169,13 +187,13 @@ def check_traffic(default_seed, default_seconds):
             configure_proxy(proxy)
             counts = asyncio.run(generate_traffic(node, proxy, Dice(seed), seconds))
             until("nginx still responds", lambda: proxy.get("hivemind.localhost").startswith("200"))
-        count_requests(proxy.dir / "access", counts)
+        counts += count_requests(proxy.dir / "access")
         with (proxy.dir / "log").open(errors="replace") as lines:
             alerts = [line for line in lines if ALERT.search(line)]
     print(*(f"{count:8} {event}" for event, count in sorted(counts.items())), sep="\n")
     assert not counts["foreign marks"]
     assert not alerts, "".join(alerts[:20])
-    assert not [event for event in REQUIRED_EVENTS if not counts[event]]
+    assert not find_missing_events(counts)
 
 
 @pytest.mark.full
