@@ -17,7 +17,7 @@ import time
 
 from demo import Failed, until
 from figures import percentile
-from fleet_systems import NGINX_ADDRESS, PROBES, SERVICES, SPARE_HOSTS, Catalog, Hivemind
+from fleet_systems import IDLE_PRIORITY, NGINX_ADDRESS, PROBES, SERVICES, SPARE_HOSTS, Catalog, Hivemind
 from polling_clients import SRV, race
 from processes import busy_percent, cpu_seconds, limit_cpu, memory_kib
 
@@ -309,6 +309,7 @@ def measure_cluster(create_system, hosts, options, progress):
     """Returns {scenario: {figure: value}}. `create_system` takes an ExitStack and a Catalog."""
     with contextlib.ExitStack() as stack:
         system = create_system(stack, Catalog(hosts))
+        system.host_priority = IDLE_PRIORITY
         system.start_servers()
         if options.control_share < 100:
             stack.enter_context(limit_cpu([server.pid for server in system.servers.values()], options.control_share / 100))

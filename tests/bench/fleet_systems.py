@@ -1,8 +1,7 @@
 """Clusters of real processes on loopback for `bench fleet`: Hivemind and Consul, with the same interface and catalog.
 
-Hosts run in the scheduling class SCHED_IDLE, because real hosts do not take CPU time from the servers. With `nice`, a
-thousand runnable hosts would outweigh a server 100 to 1. Hosts store their files on tmpfs, because they do not share a
-disk. The servers store their files on the disk of the build directory."""
+Hosts have a low priority, because real hosts do not take CPU time from the servers. Hosts store their files on tmpfs,
+because they do not share a disk. The servers store their files on the disk of the build directory."""
 
 import collections
 import contextlib
@@ -26,7 +25,9 @@ PROBES = 20  # the first hosts also have one service each whose changes are time
 SERVERS = ["127.79.0.1", "127.79.0.2", "127.79.0.3"]
 FIRST_PORT, VERSIONS = 10000, 200
 NGINX_ADDRESS = "127.78.0.1"
-LOW_PRIORITY = ["chrt", "--idle", "0"]
+LOW_PRIORITY = ["nice", "-n", "10"]
+# A thousand runnable hosts with `nice` outweigh a server 100 to 1. Hosts with this priority starve beside any busy program.
+IDLE_PRIORITY = ["chrt", "--idle", "0"]
 
 
 class Catalog:
@@ -64,6 +65,7 @@ class System:
         self.memory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="fleet-", dir="/dev/shm")))
         self.servers, self.hosts, self.processes = {}, {}, []
         self.nginx_pid = None
+        self.host_priority = LOW_PRIORITY
         stack.callback(self.kill_all)
 
     def spawn(self, name, command):
@@ -182,7 +184,7 @@ class Hivemind(System):
 
     def start_host(self, host):
         self.write_host_config(host)
-        self.hosts[host] = self.start_node(f"host{host}", LOW_PRIORITY)
+        self.hosts[host] = self.start_node(f"host{host}", self.host_priority)
 
     def publish(self, host, _position):
         self.write_host_config(host)
@@ -252,7 +254,7 @@ class Consul(System):
     def start_host(self, host):
         services = [{"name": service, "port": port} for service, port in self.catalog.instances(host)]
         self.hosts[host] = self.start_agent(f"host{host}", host_address(host), self.memory, {"services": services},
-                                            LOW_PRIORITY)
+                                            self.host_priority)
 
     @staticmethod
     def request(address, method, path, body=None):
