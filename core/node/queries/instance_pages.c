@@ -18,8 +18,8 @@
 
 #define FURTHER_ADDRESSES_MAX 31u
 #define ENTRY_BYTES           160u /* encoded size of an entry without its lists and its reason */
-#define IMPLIED_SITES_MAX     8u /* in one entry, so that the entries of a host fit into a message */
-#define ADDRESS_BYTES         20u
+#define IMPLIED_SITES_MAX 8u /* in one entry, so that the entries of a host fit into a message */
+#define ADDRESS_BYTES     20u
 
 struct page_builder {
     const struct hm_node *node;
