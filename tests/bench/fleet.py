@@ -25,7 +25,7 @@ import tempfile
 import fleet_plot
 from demo import Failed
 from figures import EXIT_FAULT, TURN_GOAL_MS, Figures
-from fleet_processes import BATCH_HOSTS, BUSY_PERCENT_MAX, measure_cluster, measure_exported_catalog
+from fleet_processes import BATCH_HOSTS, BUSY_PERCENT_MAX, LOAD_S_MAX, measure_cluster, measure_exported_catalog
 from fleet_simulation import SCENARIOS, simulate
 from fleet_systems import SMALL_INSTANCES, CheckedHivemind, Consul
 from paths import BUILD
@@ -165,15 +165,16 @@ def measure(options, results):
             if export:
                 results["memory"][size] = {"memory": measure_exported_catalog(pathlib.Path(exported), size)}
                 print_progress(f"the catalog of {size} hosts", results["memory"][size]["memory"])
+    hivemind = functools.partial(CheckedHivemind, changes_max=options.rate * LOAD_S_MAX)
     for size in options.real_sizes if "real" in options.parts else []:
-        results["real"][size] = run_processes(options, size, CheckedHivemind, "Hivemind")
+        results["real"][size] = run_processes(options, size, hivemind, "Hivemind")
         rate = results["real"][size].get("steady", {}).get("changes_per_s", options.rate)
         results["model"][size] = run_simulation(options, size, results["real"][size], "--control-dns", "--dns", 0,
                                                 "--nginx", 1, "--rate", max(1, round(rate)))
     if options.consul:
         size = consul_size(options)
         if size not in results["real"]:
-            results["real"][size] = run_processes(options, size, CheckedHivemind, "Hivemind")
+            results["real"][size] = run_processes(options, size, hivemind, "Hivemind")
         results["consul"][size] = run_processes(options, size, functools.partial(Consul, program=options.consul), "Consul")
 
 
@@ -278,6 +279,7 @@ def comparison_table(own, other, peer):
             for operation, what in operations.items() for group, where in groups.items()
             if group != "host" or operation in ("idle", "join")]
     rows += [("start", "served_s", "all hosts are served", "s"),
+             ("start", "busy_percent", "load of the CPUs without changes", "%"),
              ("steady", "changes_per_s", "changes per second that the benchmark achieved", ""),
              ("steady", "busy_percent", "load of the CPUs at that rate", "%"),
              ("steady", "latency_p50_ms", "a change reaches the last server, p50", "ms"),

@@ -12,6 +12,7 @@ import socket
 import statistics
 import struct
 import subprocess
+import sys
 import threading
 import time
 
@@ -22,7 +23,9 @@ from polling_clients import SRV, race
 from processes import busy_percent, cpu_seconds, limit_cpu, memory_kib
 
 BATCH_HOSTS = 25  # hosts that start together; more would saturate the machine
+PROGRESS_HOSTS = 100
 STEADY_S = 30
+LOAD_S_MAX = 150  # the changes of all scenarios last about half as long
 WATCH_S = 5
 TIMEOUT_S = 120
 REQUESTS_PER_S = 100
@@ -129,7 +132,7 @@ class Measurement:
             until("the routing table of nginx", nginx_has_all, TIMEOUT_S)
 
     def change(self, host, position):
-        self.catalog.versions[host][position] += 1
+        self.catalog.change(host, position)
         self.system.publish(host, position)
 
     # ---- the cost of single operations ----
@@ -223,10 +226,13 @@ class Measurement:
             for host in batch:
                 self.system.start_host(host)
             self.wait_until_served(batch, with_nginx=False)
+            if batch.stop // PROGRESS_HOSTS > first // PROGRESS_HOSTS:
+                print(f"  {batch.stop} of {self.catalog.hosts} hosts are in DNS after {time.monotonic() - began:.0f} s",
+                      file=sys.stderr, flush=True)
         self.wait_until_served(self.healthy_hosts())
         served_s = time.monotonic() - began
-        time.sleep(15)  # a node returns the memory of its startup after 10 s
-        return {"served_s": served_s}
+        time.sleep(12)  # a node returns the memory of its startup after 10 s
+        return {"served_s": served_s, "busy_percent": busy_percent(lambda: time.sleep(3))}
 
     def time_probes(self, duration_s):
         """Returns the latencies of the probes under the load, and the utilization of the machine in percent."""

@@ -5,6 +5,7 @@ because they do not share a disk. The servers store their files on the disk of t
 
 import collections
 import contextlib
+import functools
 import http.client
 import json
 import os
@@ -15,8 +16,9 @@ import signal
 import subprocess
 import tempfile
 
-from demo import until
+from demo import Failed, until
 from paths import BUILD, NGINX_MODULE
+from processes import shift_monotonic_clock
 
 SERVICES = 17  # per host; the first is `web`
 SMALL_INSTANCES = 20
@@ -24,14 +26,18 @@ SPARE_HOSTS = 10  # started one at a time, to measure a join
 PROBES = 20  # the first hosts also have one service each whose changes are timed
 SERVERS = ["127.79.0.1", "127.79.0.2", "127.79.0.3"]
 FIRST_PORT, VERSIONS = 10000, 200
+SPARE_PORTS = 100  # for the changes of a probe, and for hosts that get more than the average number of changes
 NGINX_ADDRESS = "127.78.0.1"
+CLOCK_SHIFT_S_MAX = 60
 LOW_PRIORITY = ["nice", "-n", "10"]
 # A thousand runnable hosts with `nice` outweigh a server 100 to 1. Hosts with this priority starve beside any busy program.
 IDLE_PRIORITY = ["chrt", "--idle", "0"]
 
 
 class Catalog:
-    """The services of each host, as in the simulation. The port of an instance encodes its version."""
+    """The services of each host, as in the simulation. The port of an instance encodes its version: a change moves the
+    instance to the next port that its host has never used. All hosts use the same few ports, because they share a kernel,
+    which visits the listeners of all network namespaces when a host lists the sockets of a new instance."""
 
     def __init__(self, hosts):
         self.hosts = hosts
@@ -42,11 +48,13 @@ class Catalog:
                 services.append(f"service-{position}-{order[host % hosts] // SMALL_INSTANCES}")
         for host in range(PROBES):
             self.services[host].append(f"probe-{host}")
-        self.versions = [[0] * len(services) for services in self.services]
+        self.ports = [list(range(FIRST_PORT, FIRST_PORT + len(services))) for services in self.services]
 
     def port(self, host, position):
-        """The instances of `web` and of the probes have the ports on which the backend listens."""
-        return FIRST_PORT + position % SERVICES * VERSIONS + self.versions[host][position]
+        return self.ports[host][position]
+
+    def change(self, host: int, position: int) -> None:
+        self.ports[host][position] = max(self.ports[host]) + 1
 
     def instances(self, host):
         return [(service, self.port(host, position)) for position, service in enumerate(self.services[host])]
@@ -68,10 +76,10 @@ class System:
         self.host_priority = LOW_PRIORITY
         stack.callback(self.kill_all)
 
-    def spawn(self, name, command):
+    def spawn(self, name, command, prepare=None):
         with open(self.memory / f"{name}.log", "a", encoding="utf-8") as log:
             process = subprocess.Popen(list(map(str, command)), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                       start_new_session=name.startswith("nginx"))
+                                       start_new_session=name.startswith("nginx"), preexec_fn=prepare)
         self.processes.append((name, process))
         return process
 
@@ -146,8 +154,8 @@ class Hivemind(System):
         (self.memory / f"{name}.new").write_text(text + rest)
         (self.memory / f"{name}.new").replace(self.memory / f"{name}.yaml")
 
-    def start_node(self, name, prefix=()):
-        return self.spawn(name, [*prefix, BUILD / "bin" / "hivemind", "run", "-c", self.memory / f"{name}.yaml"])
+    def start_node(self, name, prefix=(), prepare=None):
+        return self.spawn(name, [*prefix, BUILD / "bin" / "hivemind", "run", "-c", self.memory / f"{name}.yaml"], prepare)
 
     def start_server(self, number, roles="control, dns", settings=""):
         name = self.SERVER_NAMES[number]
@@ -227,7 +235,24 @@ class Hivemind(System):
 class CheckedHivemind(Hivemind):
     """The same with the default port check, so the backend listens on the ports of all instances."""
 
-    check, backend_ports = "", SERVICES * VERSIONS
+    check = ""
+
+    def __init__(self, stack: contextlib.ExitStack, catalog: Catalog, changes_max: int) -> None:
+        """`changes_max` is the number of changes that the hosts without a probe may make in total."""
+        super().__init__(stack, catalog)
+        self.backend_ports = SERVICES + SPARE_PORTS + changes_max // (catalog.hosts - PROBES)
+
+    def start_host(self, host: int) -> None:
+        """Port checks run at multiples of their interval on the monotonic clock. With one clock, all hosts would run
+        their checks in the same millisecond, and a changed host would wait for all others."""
+        self.write_host_config(host)
+        shift = functools.partial(shift_monotonic_clock, random.Random(host).uniform(0, CLOCK_SHIFT_S_MAX))
+        self.hosts[host] = self.start_node(f"host{host}", self.host_priority, shift)
+
+    def publish(self, host: int, position: int) -> None:
+        if self.catalog.port(host, position) >= FIRST_PORT + self.backend_ports:
+            raise Failed(f"host{host} has used all {self.backend_ports} ports of the backend; use a lower --rate")
+        super().publish(host, position)
 
 
 class Consul(System):

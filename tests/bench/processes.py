@@ -1,4 +1,4 @@
-"""Reads the resource usage of processes from the kernel's counters, and limits their CPU time."""
+"""Reads the resource usage of processes from the kernel's counters, limits their CPU time, and shifts their clocks."""
 
 import contextlib
 import ctypes
@@ -9,7 +9,8 @@ import subprocess
 import sys
 import time
 
-LIBC = ctypes.CDLL(None)
+LIBC = ctypes.CDLL(None, use_errno=True)
+CLONE_NEWTIME = 0x80
 LIMIT_INTERVAL_S = 0.002
 LIMIT_PERIOD_S = 0.1  # unused CPU time expires after this period, as in a cgroup
 
@@ -58,6 +59,15 @@ def busy_percent(action=lambda: time.sleep(1)):
     action()
     (all_after, idle_after) = sample()
     return 100 * (1 - (idle_after - idle_before) / max(1, all_after - all_before))
+
+
+def shift_monotonic_clock(seconds: float) -> None:
+    """Advances the monotonic clock of the program that this process executes next. Requires root. `unshare --time`
+    accepts only whole seconds."""
+    if LIBC.unshare(CLONE_NEWTIME):
+        raise OSError(ctypes.get_errno(), "cannot create a time namespace")
+    whole, nanoseconds = divmod(round(seconds * 10**9), 10**9)
+    pathlib.Path("/proc/self/timens_offsets").write_text(f"monotonic {whole} {nanoseconds}\n", encoding="ascii")
 
 
 def enforce_cpu_share(pids, share):
