@@ -203,12 +203,16 @@ class Hivemind(System):
         text = self.run("status", "--all", "--socket", self.memory / f"{name}.sock")
         return dict(re.findall(r"^\s*(\S+?):?\s+(\S.*)$", text, re.M))
 
+    def read_counter(self, name: str, field: str) -> int:
+        """Repeats the request, which can time out on a busy machine."""
+        return int(until(f"{field} in the status of {name}", lambda: self.status(name).get(field))[0])
+
     def leader(self):
         name = until("a leader", lambda: self.status("control0").get("control.leader", "none").replace("none", ""))[0]
         return self.SERVER_NAMES.index(name)
 
     def term(self):
-        return max(int(self.status(self.SERVER_NAMES[number])["control.term"]) for number in self.servers)
+        return max(self.read_counter(self.SERVER_NAMES[number], "control.term") for number in self.servers)
 
     def removed_at(self, server):
         """Counts the removals that one server has logged, by the name of the node."""
@@ -220,7 +224,7 @@ class Hivemind(System):
 
     def longest_turn_ms(self):
         names = [*(self.SERVER_NAMES[number] for number in self.servers), "edge"]
-        return max(int(self.status(name)["longest_busy_us"]) for name in names) / 1000
+        return max(self.read_counter(name, "longest_busy_us") for name in names) / 1000
 
     def routing_table(self, address=NGINX_ADDRESS, state=None):
         """Returns {service: {host: port}}; nothing until the table is complete. `state` selects some endpoints."""
