@@ -310,7 +310,8 @@ configure() {
     shift
     if [ -n "$ccache" ]; then command=$PWD/$dir/cached/cc; fi
     # Meson keeps the compiler and the language standard that it has found first, and ninja keeps that compiler's objects.
-    identity="$CC $command $($CC --version | sed -n 1p)"
+    # Meson 1.0 also ignores new compiler flags in a directory that it reconfigures.
+    identity="$CC $command $($CC --version | sed -n 1p) ${compiler_flags[*]}"
     if [ "$(cat "$dir/.compiler" 2>/dev/null)" != "$identity" ]; then
         rm -rf "$dir"/{build.ninja,.ninja_log,meson-private}
         mkdir -p "$dir"

@@ -164,6 +164,8 @@ def test_compiler_flags_are_passed_to_meson(tree):
     for verb in ["build"], ["nginx", tree.add_archive("1.99.0")]:
         tree.run(*verb, code=0, CPPFLAGS="-DA", CFLAGS="-O3 -flto", LDFLAGS="-Wl,-O1")
         assert "-Dc_args=-g1 -DA -O3 -flto\n-Dc_link_args=-O3 -flto -Wl,-O1\n" in (tree.dir / "meson-arguments").read_text()
+    tree.run(code=0, CFLAGS="-O1")
+    assert "--reconfigure" not in (tree.dir / "meson-arguments").read_text(), "Meson 1.0 would keep the earlier flags"
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
