@@ -37,6 +37,13 @@ static ngx_http_output_header_filter_pt next_header_filter;
 
 static ngx_int_t filter_response_headers(ngx_http_request_t *r)
 {
+#if nginx_version < 1019001 /* the client would take a forbidden body for the next response */
+    const ngx_uint_t status = r->headers_out.status;
+    if ((status == NGX_HTTP_NO_CONTENT || status == NGX_HTTP_NOT_MODIFIED) &&
+        ngx_http_hivemind_is_cluster_request(r)) {
+        r->header_only = 1;
+    }
+#endif
     return ngx_http_hivemind_run_response_steps(r) == NGX_OK ? next_header_filter(r) : NGX_ERROR;
 }
 
